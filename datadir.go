@@ -60,7 +60,7 @@ func InspectDataDir(config Config) (DataDirInfo, error) {
 
 // PreviousClusterIDs returns the clusters that the data directory dir belonged to before, oldest first: see
 // DataDirInfo.Former.
-func PreviousClusterIDs(dir string) ([]uint64, error) { return host.ReadFormer(vfs.OS(), dir) }
+func PreviousClusterIDs(dir string) ([]uint64, error) { return host.ReadPreviousIDs(vfs.OS(), dir) }
 
 // DataDirOwner returns the cluster and the member that own the data directory dir, for Config.Join and Config.ID. If
 // dir is not a data directory, the error wraps fs.ErrNotExist.

@@ -100,7 +100,7 @@ func (n *Node[C, R]) Listener() net.Listener { return n.internal().Listener() }
 
 // ErrStreamsUnsupported is wrapped by the error of Node.Dial if the other member is too old for peer streams. Upgrade
 // that member.
-var ErrStreamsUnsupported = transport.ErrNoConversation
+var ErrStreamsUnsupported = transport.ErrNoPeerStreams
 
 // MemberLookup is the result of a member lookup, according to the member that was asked: see
 // Config.FindMemberByAddress.

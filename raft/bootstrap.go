@@ -13,7 +13,7 @@ import "slices"
 // entry cannot be elected (§3.6.3).
 
 // isBootstrapped reports whether this server knows that the cluster has committed an entry.
-func (r *Raft) isBootstrapped() bool { return r.founded || r.commitIndex > 0 }
+func (r *Raft) isBootstrapped() bool { return r.bootstrapped || r.commitIndex > 0 }
 
 // missedBootstrap reports whether a log with this last index is empty although the cluster is bootstrapped.
 func (r *Raft) missedBootstrap(last Index) bool {
@@ -41,7 +41,7 @@ func (r *Raft) voteRejection(from NodeID, m RequestVote) RequestVoteReply {
 	return RequestVoteReply{
 		Term: r.currentTerm, PreVote: m.PreVote,
 		Founded: r.missedBootstrap(m.LastLogIndex), Stranger: r.removalIndex(from, m.LastLogTerm, m.LastLogIndex),
-		Leader: r.vouch(m.LastLogTerm, m.LastLogIndex),
+		Leader: r.confirmLeader(m.LastLogTerm, m.LastLogIndex),
 	}
 }
 
@@ -91,7 +91,7 @@ func (r *Raft) queryMembership() {
 	}
 	r.resetElectionTimer()
 	if r.role == Follower {
-		r.votesRefused = map[NodeID]bool{}
+		r.votesDenied = map[NodeID]bool{}
 	}
 	r.requestVotes(RequestVote{Term: r.currentTerm + 1, PreVote: true})
 }
@@ -105,7 +105,7 @@ func (r *Raft) queryMembership() {
 func (r *Raft) acceptsRemoval(from NodeID, since Index) bool {
 	member := r.isListedAs(func(Member) bool { return true })
 	_, committed := r.members.mayBeInForce(r.commitIndex)[0].Member(r.config.ID)
-	lacksLog := r.log.last == 0 || r.isBehindFormer()
+	lacksLog := r.log.last == 0 || r.isBehindLostLog()
 	knowsItsAddition := member && (committed || since > r.commitIndex)
 	switch {
 	case since == 0:
@@ -113,23 +113,23 @@ func (r *Raft) acceptsRemoval(from NodeID, since Index) bool {
 	case lacksLog || knowsItsAddition:
 		//mutant:true outdated-removal-accepted
 		return since > r.commitIndex // otherwise this server knows of a later configuration
-	case r.role != Follower || r.votesRefused == nil: // a leader has contacted it since it asked
+	case r.role != Follower || r.votesDenied == nil: // a leader has contacted it since it asked
 		return false
 	}
-	r.votesRefused[from] = true
+	r.votesDenied[from] = true
 	//mutant:true removal-accepted-without-a-quorum
-	return r.members.quorum.has(func(id NodeID) bool { return r.votesRefused[id] })
+	return r.members.quorum.has(func(id NodeID) bool { return r.votesDenied[id] })
 }
 
 // onMembershipHints handles two hints in a vote response: that the cluster is bootstrapped, and that this server is not
 // a member.
 func (r *Raft) onMembershipHints(from NodeID, m RequestVoteReply) {
 	//mutant:false rejoining-member-accepts-removal
-	if r.isBehindFormer() && r.log.last == 0 {
+	if r.isBehindLostLog() && r.log.last == 0 {
 		m.Stranger = 0 // it may have been removed on purpose, and be waiting to be re-added
 	}
 	//mutant:false removal-ignores-the-lost-log
-	if r.wasMember() && m.Stranger <= r.former.LastIndex {
+	if r.wasMember() && m.Stranger <= r.lostLog.LastIndex {
 		m.Stranger = 0 // the previous log had a later configuration
 	}
 	removed := r.acceptsRemoval(from, m.Stranger)
@@ -140,7 +140,7 @@ func (r *Raft) onMembershipHints(from NodeID, m RequestVoteReply) {
 		return
 	}
 	//mutant:skip bootstrap-hint-ignored
-	r.founded = true
+	r.bootstrapped = true
 	//mutant:false 1 pre-vote-survives-a-bootstrap-hint
 	//mutant:false 2 election-survives-a-bootstrap-hint
 	if r.role == PreCandidate || r.role == Candidate {

@@ -176,7 +176,7 @@ func (k *checks) mayVote(c *cluster, id NodeID, was ConfigurationAt, fail func(s
 	switch {
 	case m.Incarnation == 0 || m.Incarnation != s.incarnation:
 		fail("a new voter's recorded incarnation is not its current one")
-	case len(configurationsOf(log)) == 0 && s.disk.former.LastIndex == 0: // with a lost log, it votes as if it had one
+	case len(configurationsOf(log)) == 0 && s.disk.lostLog.LastIndex == 0: // with a lost log, it votes as if it had one
 		fail("a new voter has not caught up")
 	case m.Incarnation%100 > 1:
 		c.seen["voters that had lost their disk"]++
@@ -195,7 +195,7 @@ func (k *checks) checkInForce(c *cluster, s *server) {
 	if !at.Configuration.equal(want) {
 		violate("in force on append", "n%d uses %v at %d, the last in its log is %v", s.id, at, at.Index, want)
 	}
-	if h := s.raft.members.history; len(h) > 1 && h[1].Index < s.raft.log.first {
+	if h := s.raft.members.configurations; len(h) > 1 && h[1].Index < s.raft.log.first {
 		violate("bounds", "n%d keeps a configuration at %d that can never take effect again", s.id, h[0].Index)
 	}
 	if q := s.raft.members.quorum; !slices.Equal(q.voters, at.Voters()) {

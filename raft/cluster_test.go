@@ -22,7 +22,7 @@ type cluster struct {
 	seen       map[string]int
 	clock      func(*server) Nanos  // if nil, each server's clock advances with its ticks
 	observe    func(*server, Event) // may be nil
-	sleep      uint64               // idle ticks before the group quiesces; zero disables that
+	quiescence uint64               // idle ticks before the group quiesces; zero disables that
 	confirms   bool                 // hosts confirm the incarnation of a leader: see isConfirmed
 	busy       func() bool          // may be nil; if true, a host batches more inputs before Effects
 }
@@ -95,7 +95,7 @@ type disk struct {
 	first     Index           // the log's first index; 0 means 1
 	snapshot  []Entry         // the newest snapshot, as the entries that it covers
 	base      ConfigurationAt // in the snapshot
-	former    Former          // kept by the host when it has removed the group
+	lostLog   Former          // kept by the host when it has removed the group
 	lives     uint64          // how often the server has lost entries
 	saves     []*Save         // in flight, oldest first
 }
@@ -134,34 +134,34 @@ func (d *disk) state() LogState {
 			s.Runs = append(s.Runs, TermRun{Term: e.Term, First: e.Index})
 		}
 	}
-	if !d.isBehindFormer() {
-		d.former = Former{} // hosts drop it once the log has caught up
+	if !d.isBehindLostLog() {
+		d.lostLog = Former{} // hosts drop it once the log has caught up
 	}
-	s.Former = d.former
+	s.Former = d.lostLog
 	return s
 }
 
-// isBehindFormer reports whether the log after a restart would end before the lost log position.
-func (d *disk) isBehindFormer() bool {
+// isBehindLostLog reports whether the log after a restart would end before the lost log position.
+func (d *disk) isBehindLostLog() bool {
 	log := d.recovered()
 	if len(log) == 0 {
-		return d.former.LastIndex > 0
+		return d.lostLog.LastIndex > 0
 	}
-	return d.former.isAhead(log[len(log)-1].Term, Index(len(log)))
+	return d.lostLog.isAhead(log[len(log)-1].Term, Index(len(log)))
 }
 
 // removeGroup simulates a host that removes a server's group and rejoins it: the log and the snapshot are deleted, and
 // the hard state and the lost log position are kept.
 func (d *disk) removeGroup() {
-	former := d.former
+	lostLog := d.lostLog
 	log := d.recovered()
-	if !d.isBehindFormer() && len(log) > 0 {
-		former.LastIndex, former.LastTerm = Index(len(log)), log[len(log)-1].Term
+	if !d.isBehindLostLog() && len(log) > 0 {
+		lostLog.LastIndex, lostLog.LastTerm = Index(len(log)), log[len(log)-1].Term
 	}
-	if at := configurationsOf(log); len(at) > 0 && !d.isBehindFormer() {
-		former.Members = at[len(at)-1].Configuration
+	if at := configurationsOf(log); len(at) > 0 && !d.isBehindLostLog() {
+		lostLog.Members = at[len(at)-1].Configuration
 	}
-	*d = disk{hardState: d.state().HardState, former: former, lives: d.lives + 1}
+	*d = disk{hardState: d.state().HardState, lostLog: lostLog, lives: d.lives + 1}
 }
 
 // corrupt cuts the log after keep entries, which must include those of the snapshot, and records the lost log position.
@@ -172,7 +172,7 @@ func (d *disk) corrupt(keep int, unknownEnd bool) {
 	d.removeGroup()
 	d.log, d.first, d.snapshot, d.base = was.log[:keep:keep], max(1, was.first), was.snapshot, was.base
 	if unknownEnd {
-		d.former.LastIndex, d.former.LastTerm = UnknownIndex, d.hardState.CurrentTerm
+		d.lostLog.LastIndex, d.lostLog.LastTerm = UnknownIndex, d.hardState.CurrentTerm
 	}
 }
 
@@ -191,8 +191,8 @@ func (d *disk) repair(r *Raft, after Index, epoch uint64) Repair {
 
 // endRepair drops the tombstone as a host does: when the core has caught up, and that is durable.
 func (d *disk) endRepair(r *Raft) {
-	if d.former.LastIndex == UnknownIndex && !r.LacksFormer() && len(d.saves) == 0 {
-		d.former = Former{}
+	if d.lostLog.LastIndex == UnknownIndex && !r.LacksFormer() && len(d.saves) == 0 {
+		d.lostLog = Former{}
 	}
 }
 
@@ -247,8 +247,8 @@ func (c *cluster) tick(s *server) {
 	s.clock += tickNanos
 	c.reportClock(s)
 	s.raft.Tick()
-	if c.sleep > 0 {
-		s.raft.MaySleep(c.sleep, c.silence(s))
+	if c.quiescence > 0 {
+		s.raft.MaySleep(c.quiescence, c.silence(s))
 	}
 }
 

@@ -92,7 +92,7 @@ func (r *Raft) becomeCandidate(role Role) {
 	r.leaveRole()
 	r.role = role
 	r.votesGranted = map[NodeID]bool{}
-	r.votesRefused = map[NodeID]bool{}
+	r.votesDenied = map[NodeID]bool{}
 	r.resetElectionTimer()
 }
 
@@ -177,7 +177,7 @@ func (r *Raft) maySupport(m RequestVote) bool {
 	case !r.log.upToDate(m.LastLogTerm, m.LastLogIndex):
 		return false
 	//mutant:false vote-ignores-the-lost-log
-	case r.former.isAhead(m.LastLogTerm, m.LastLogIndex):
+	case r.lostLog.isAhead(m.LastLogTerm, m.LastLogIndex):
 		return false
 	//mutant:false vote-for-a-second-bootstrap
 	case r.missedCommit(m.LastLogIndex):
@@ -216,7 +216,7 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 		r.updateTerm(m.Term)
 	}
 	r.onMembershipHints(from, m)
-	r.onVouch(from, m.Leader)
+	r.onLeaderConfirmed(from, m.Leader)
 	requester := Candidate
 	if m.PreVote {
 		requester = PreCandidate
@@ -231,7 +231,7 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 	if m.VoteGranted {
 		r.votesGranted[from] = true
 	} else {
-		r.votesRefused[from] = true
+		r.votesDenied[from] = true
 	}
 	switch {
 	case r.electionWon() && r.role == PreCandidate:
@@ -269,14 +269,14 @@ func (r *Raft) electionWon() bool {
 
 // electionLost reports whether so many voters have rejected this server that it cannot win.
 func (r *Raft) electionLost() bool {
-	return r.members.quorum.isBlocked(func(id NodeID) bool { return r.votesRefused[id] })
+	return r.members.quorum.isBlocked(func(id NodeID) bool { return r.votesDenied[id] })
 }
 
 // becomeLeader converts to leader: initialize nextIndex to the last log index + 1 and matchIndex to 0, and append a
 // no-op entry, whose commit also commits all earlier entries (§6.4).
 func (r *Raft) becomeLeader() {
 	r.role, r.leader = Leader, r.config.ID
-	r.votesGranted, r.votesRefused, r.rivals = nil, nil, rivals{}
+	r.votesGranted, r.votesDenied, r.rivals = nil, nil, rivals{}
 	r.heartbeatElapsed, r.ledSince, r.ledTerm = 0, r.ticks, r.currentTerm
 	r.syncPeers()
 	r.event(EventLeader, r.config.ID, 0)

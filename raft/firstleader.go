@@ -12,10 +12,10 @@ func (r *Raft) leadsFirst() bool { return r.config.FirstLeader == r.config.ID &&
 // startFirstElection runs once, on the first call of Effects. The designated first leader starts a pre-vote
 // immediately. Members that start later have missed its request, so they send an unsolicited pre-vote.
 func (r *Raft) startFirstElection() {
-	if r.begun {
+	if r.started {
 		return
 	}
-	r.begun = true
+	r.started = true
 	first := r.config.FirstLeader
 	//mutant:false 2 first-election-repeated
 	if first == 0 || !r.isNew() {

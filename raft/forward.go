@@ -21,11 +21,11 @@ import "slices"
 type forwards struct {
 	lastStream uint64 // the last stream number; never reused, even after a restart
 
-	term       Term      // the stream's term; the stream is valid only while this is currentTerm
-	stream     uint64    // the stream number, or zero if no stream is open
-	lastSeq    uint64    // of its last message
-	unanswered []forward // unacknowledged messages, oldest first
-	bytes      uint64    // of unanswered
+	term           Term      // the stream's term; the stream is valid only while this is currentTerm
+	stream         uint64    // the stream number, or zero if no stream is open
+	lastSeq        uint64    // of its last message
+	unacknowledged []forward // unacknowledged messages, oldest first
+	bytes          uint64    // of unanswered
 
 	sent int // how many of unanswered are in flight, as far as this server knows
 	// probing is set after a broken connection: only the oldest message is sent until there is a response. Otherwise
@@ -65,10 +65,10 @@ func (r *Raft) forward(ps []Proposal) error {
 		m.Commands[i], m.ids[i] = ps[i].Data, ps[i].ID
 		m.bytes += Entry{Data: ps[i].Data}.Size()
 	}
-	if len(f.unanswered) == 0 {
+	if len(f.unacknowledged) == 0 {
 		f.restartTimer(r)
 	}
-	f.unanswered = append(f.unanswered, m)
+	f.unacknowledged = append(f.unacknowledged, m)
 	f.bytes += m.bytes
 	r.sendForwards()
 	return nil
@@ -85,9 +85,9 @@ func (r *Raft) sendForwards() {
 	if !r.mayForward() {
 		return
 	}
-	for f.sent < len(f.unanswered) && (!f.probing || f.sent == 0) {
-		r.send(r.leader, f.unanswered[f.sent].ForwardProposals)
-		f.unanswered[f.sent].sentAt = r.ticks
+	for f.sent < len(f.unacknowledged) && (!f.probing || f.sent == 0) {
+		r.send(r.leader, f.unacknowledged[f.sent].ForwardProposals)
+		f.unacknowledged[f.sent].sentAt = r.ticks
 		f.sent++
 	}
 }
@@ -95,7 +95,7 @@ func (r *Raft) sendForwards() {
 // resendForwards retransmits the oldest unacknowledged message.
 func (r *Raft) resendForwards() {
 	f := &r.forwards
-	if len(f.unanswered) > 0 {
+	if len(f.unacknowledged) > 0 {
 		f.sent, f.probing, f.probes, f.askedAt = 0, true, nil, r.ticks
 		r.sendForwards()
 	}
@@ -117,9 +117,9 @@ const probesMax = 8
 // tickForwards probes with exponential backoff, because the leader may be unreachable.
 func (r *Raft) tickForwards() {
 	f := &r.forwards
-	if len(f.unanswered) > 0 && r.ticks-f.askedAt >= f.wait && r.mayForward() {
+	if len(f.unacknowledged) > 0 && r.ticks-f.askedAt >= f.wait && r.mayForward() {
 		f.askedAt, f.wait = r.ticks, min(2*f.wait, uint64(r.config.ElectionTicks))
-		f.probes = append(f.probes[max(0, len(f.probes)-probesMax+1):], f.unanswered[max(f.sent, 1)-1].Seq)
+		f.probes = append(f.probes[max(0, len(f.probes)-probesMax+1):], f.unacknowledged[max(f.sent, 1)-1].Seq)
 		r.send(r.leader, ForwardProposals{Term: f.term, Stream: f.stream})
 	}
 }
@@ -133,14 +133,14 @@ func (r *Raft) onForwardReply(m ForwardReply) {
 		return // a response to an earlier stream
 	}
 	n := 0
-	for n < len(f.unanswered) && f.unanswered[n].Seq <= m.Seq {
-		f.bytes -= f.unanswered[n].bytes
+	for n < len(f.unacknowledged) && f.unacknowledged[n].Seq <= m.Seq {
+		f.bytes -= f.unacknowledged[n].bytes
 		n++
 	}
 	switch {
 	case n > 0:
-		r.roundTrip = r.ticks - f.unanswered[n-1].sentAt
-		f.unanswered = slices.Delete(f.unanswered, 0, n)
+		r.roundTrip = r.ticks - f.unacknowledged[n-1].sentAt
+		f.unacknowledged = slices.Delete(f.unacknowledged, 0, n)
 		f.sent = max(0, f.sent-n)
 		f.probing = false
 		f.restartTimer(r)
@@ -178,12 +178,12 @@ func (r *Raft) onProbeReply(acknowledged uint64) {
 // onForwardsRejected closes the stream, and reports its unacknowledged proposals as rejected. They are in no log.
 func (r *Raft) onForwardsRejected(reason RefuseReason) {
 	f := &r.forwards
-	refused := Refused{Term: f.term, Reason: reason}
-	for i := range f.unanswered {
-		refused.IDs = append(refused.IDs, f.unanswered[i].ids...)
+	rejected := Refused{Term: f.term, Reason: reason}
+	for i := range f.unacknowledged {
+		rejected.IDs = append(rejected.IDs, f.unacknowledged[i].ids...)
 	}
-	if len(refused.IDs) > 0 {
-		r.effects.Refused = append(r.effects.Refused, refused)
+	if len(rejected.IDs) > 0 {
+		r.effects.Refused = append(r.effects.Refused, rejected)
 	}
 	*f = forwards{lastStream: f.lastStream}
 }
@@ -205,8 +205,8 @@ type inStream struct {
 	term        Term
 	stream      uint64
 	takenSeq    uint64       // the messages up to this one are in the log
-	refusal     RefuseReason // if not zero, the messages after takenSeq are rejected permanently
-	answerDue   bool
+	rejection   RefuseReason // if not zero, the messages after takenSeq are rejected permanently
+	replyDue    bool
 }
 
 // startTerm resets the streams for a new term as leader. No stream spans terms.
@@ -262,11 +262,11 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	}
 	//mutant:false 1 forwarded-proposal-on-a-follower
 	if r.role != Leader || m.Term != r.currentTerm {
-		s.refusal = RefusedNotLeader // this server is not the leader of that term, and never will be
+		s.rejection = RefusedNotLeader // this server is not the leader of that term, and never will be
 	}
 	switch {
 	//mutant:false rejected-proposal-accepted-later
-	case s.refusal != 0:
+	case s.rejection != 0:
 	//mutant:boundary forwarded-proposal-duplicated
 	case m.Seq <= s.takenSeq: // a probe or a duplicate: the response may have been lost
 	//mutant:false forwarded-proposals-reordered
@@ -275,7 +275,7 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	default:
 		s.accept(r, m.Commands)
 	}
-	s.answerDue = true
+	s.replyDue = true
 }
 
 // mayBeFromReplaced reports whether a member's message may have been queued since before Replace. A message does not
@@ -311,11 +311,11 @@ func (s *inStream) accept(r *Raft, commands [][]byte) {
 	}
 	//mutant:false forwarded-proposal-during-a-transfer
 	if r.transfer.to != 0 {
-		s.refusal = RefusedTransferring
+		s.rejection = RefusedTransferring
 		return
 	}
 	if err := r.appendProposed(es); err != nil {
-		s.refusal = RefusedOverloaded
+		s.rejection = RefusedOverloaded
 		return
 	}
 	s.takenSeq++
@@ -327,9 +327,9 @@ func (s *inStream) accept(r *Raft, commands [][]byte) {
 // replyToForwards sends one cumulative acknowledgement for each stream that has received messages.
 func (r *Raft) replyToForwards() {
 	for i := range r.inflow.streams {
-		if s := &r.inflow.streams[i]; s.answerDue {
-			s.answerDue = false
-			reply := ForwardReply{Term: s.term, Stream: s.stream, Seq: s.takenSeq, Reason: s.refusal}
+		if s := &r.inflow.streams[i]; s.replyDue {
+			s.replyDue = false
+			reply := ForwardReply{Term: s.term, Stream: s.stream, Seq: s.takenSeq, Reason: s.rejection}
 			r.sendWhenTermDurable(s.from, reply)
 		}
 	}

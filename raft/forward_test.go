@@ -50,8 +50,8 @@ func TestT15_ForwardsToADeafLeader(t *testing.T) {
 			t.Fatalf("command %d is not committed", i)
 		}
 	}
-	if f := &follower.raft.forwards; len(f.unanswered) > 0 || f.bytes > 0 {
-		t.Errorf("it still keeps %d messages of %d bytes", len(f.unanswered), f.bytes)
+	if f := &follower.raft.forwards; len(f.unacknowledged) > 0 || f.bytes > 0 {
+		t.Errorf("it still keeps %d messages of %d bytes", len(f.unacknowledged), f.bytes)
 	}
 }
 
@@ -294,9 +294,9 @@ func TestProbesBeforeALoss(t *testing.T) {
 			}
 		}
 		resends := func() bool {
-			before := f.forwards.unanswered[0].sentAt
+			before := f.forwards.unacknowledged[0].sentAt
 			f.receive(2, ForwardReply{Term: f.Term(), Stream: f.forwards.stream})
-			return f.forwards.unanswered[0].sentAt != before
+			return f.forwards.unacknowledged[0].sentAt != before
 		}
 		_, err := f.Propose(Proposal{})
 		f.ok(err)

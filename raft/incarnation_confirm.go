@@ -20,10 +20,10 @@ type Vouch struct {
 	Index       Index  // not zero
 }
 
-// vouch returns the current leader's incarnation, for a candidate whose log ends at (lastTerm, last). The result is
-// zero if that log may have the configuration, or if this server is the leader, whose incarnation the candidate already
-// knows.
-func (r *Raft) vouch(lastTerm Term, last Index) Vouch {
+// confirmLeader returns the current leader's incarnation, for a candidate whose log ends at (lastTerm, last). The
+// result is zero if that log may have the configuration, or if this server is the leader, whose incarnation the
+// candidate already knows.
+func (r *Raft) confirmLeader(lastTerm Term, last Index) Vouch {
 	c := r.members.mayBeInForce(r.commitIndex)[0]
 	leader, _ := c.Member(r.leader)
 	if leader.Incarnation == 0 || r.leader == r.config.ID {
@@ -43,9 +43,9 @@ func (r *Raft) isOutdated(i Index, lastTerm Term, last Index) bool {
 	return i > last || committed > lastTerm
 }
 
-// onVouch records a voter's report of the leader's incarnation. Reports of non-voters are ignored: they may know no
-// more than this server.
-func (r *Raft) onVouch(from NodeID, v Vouch) {
+// onLeaderConfirmed records a voter's report of the leader's incarnation. Reports of non-voters are ignored: they may
+// know no more than this server.
+func (r *Raft) onLeaderConfirmed(from NodeID, v Vouch) {
 	//mutant:true 1 outdated-confirmation-accepted
 	//mutant:true 2 confirmation-by-a-non-voter
 	if v.Index > max(r.commitIndex, r.effects.Vouch.Index) && r.members.inForce().IsVoter(from) {

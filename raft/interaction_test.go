@@ -122,7 +122,7 @@ func (i *interpreter) newCluster(cmd script.Command) {
 		Promise:       Nanos(cmd.Uint("promise", 0)), Promised: Nanos(cmd.Uint("promise", 0)),
 		Lease: Nanos(cmd.Uint("lease", 0)), FirstLeader: NodeID(cmd.Uint("first", 0)),
 	})
-	i.c.sleep = cmd.Uint("sleep", 0)
+	i.c.quiescence = cmd.Uint("sleep", 0)
 	i.c.addJoiners(cmd.Int("joiners", 0))
 	for _, s := range i.c.servers {
 		if cmd.Bool("folders", false) {

@@ -40,7 +40,7 @@ func (r *Raft) checkState() {
 		"last index issued in a save %d <= last index %d", d.lastHanded, r.log.last)
 	must.Be2(r.log.cache.next() == r.log.last+1,
 		"the log's next index %d == the cache's next index %d", r.log.last+1, r.log.cache.next())
-	first := r.members.history[0].Index
+	first := r.members.configurations[0].Index
 	must.Be2(first <= r.commitIndex, "the oldest configuration is committed: %d <= %d", first, r.commitIndex)
 	must.Be2((r.role == Leader) == (r.leader == r.config.ID),
 		"the known leader is this server exactly if its role is leader: leader %x, role %d", r.leader, r.role)
@@ -55,7 +55,7 @@ func (r *Raft) checkState() {
 func (r *Raft) checkLeader() {
 	must.Be1(r.votedFor == r.config.ID, "a leader voted for itself, not for member %x", r.votedFor)
 	must.Be1(r.termIsDurable(), "a leader's term %d and vote are durable", r.currentTerm)
-	must.Be1(!r.isBehindFormer(), "a leader has reached its lost log position %d", r.former.LastIndex)
+	must.Be1(!r.isBehindLostLog(), "a leader has reached its lost log position %d", r.lostLog.LastIndex)
 	must.Be2(r.log.lastTerm() == r.currentTerm,
 		"a leader's log ends in its term %d, not in %d", r.currentTerm, r.log.lastTerm())
 	for _, p := range r.peers {

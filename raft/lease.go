@@ -17,12 +17,12 @@ type lease struct {
 	promised Nanos // this server grants no votes until then; survives term and role changes
 
 	// On leaders.
-	rounds       []roundBegun // younger than Config.Lease, oldest first
+	rounds       []roundStart // younger than Config.Lease, oldest first
 	timeoutNowAt Index        // the last log index when the last TimeoutNow of this term was sent
 }
 
-// roundBegun is the start time of round seq, taken before its first request was sent.
-type roundBegun struct {
+// roundStart is the start time of round seq, taken before its first request was sent.
+type roundStart struct {
 	seq uint64
 	at  Nanos
 }
@@ -100,7 +100,7 @@ func (r *Raft) startLeaseRound() {
 	}
 	//mutant:skip lease-round-reuses-a-number
 	r.reads.round++
-	l.rounds = append(l.rounds[:copy(l.rounds, l.rounds[old:])], roundBegun{r.reads.round, l.now})
+	l.rounds = append(l.rounds[:copy(l.rounds, l.rounds[old:])], roundStart{r.reads.round, l.now})
 }
 
 // countPromise records p's promise, which started when p received the round that its response echoes. The leader

@@ -70,7 +70,7 @@ func newLeader(t *testing.T, c Configuration) *Raft {
 		t.Fatal(err)
 	}
 	// It is not committed, so a joint configuration stays in force.
-	r.members.history = append(r.members.history, ConfigurationAt{Index: 1000, Configuration: c})
+	r.members.configurations = append(r.members.configurations, ConfigurationAt{Index: 1000, Configuration: c})
 	step := func() {
 		if e := r.Effects(); e.Save != nil {
 			r.Persisted(e.Save.Seq)

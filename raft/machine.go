@@ -68,7 +68,7 @@ func (r *Raft) hasApplyLag(p *peer) bool {
 // promotionIndex returns the index that a learner must apply to be promoted: the last entry before the configuration in
 // force that is not a configuration itself. Under load, a slow state machine would never reach the end of the log.
 func (r *Raft) promotionIndex() Index {
-	h := r.members.history
+	h := r.members.configurations
 	mark := h[len(h)-1].Index
 	for i := len(h) - 1; i > 0 && h[i].Index == mark; i-- {
 		mark--
@@ -108,8 +108,8 @@ func (r *Raft) versionProblem(m Member, p *peer) string {
 	return ""
 }
 
-// machineLacks returns the reason why p's state machine is not ready for a promotion, or "".
-func (r *Raft) machineLacks(p *peer) string {
+// machineBlocker returns the reason why p's state machine is not ready for a promotion, or "".
+func (r *Raft) machineBlocker(p *peer) string {
 	s, mark := &p.machine, r.promotionIndex()
 	switch {
 	case !s.hasReported(): // it may lack state, or stop at the first command of a newer version

@@ -16,17 +16,17 @@ import (
 // Invariant: history is ascending by Index and not empty. Its first element is committed, and the others are entries in
 // the log.
 type members struct {
-	history []ConfigurationAt // the last is in force
-	quorum  quorum            // of the one in force
-	steady  bool              // see isSteady
+	configurations []ConfigurationAt // the last is in force
+	quorum         quorum            // of the one in force
+	steady         bool              // see isSteady
 	// incarnations holds the incarnations that the other members have reported in their handshakes. Leaders record them
 	// in the configuration: see recordIncarnations. Non-members are not kept, because they may rejoin with another data
 	// directory.
 	incarnations map[NodeID]uint64
 }
 
-func newMembers(history []ConfigurationAt) members {
-	m := members{history: history, incarnations: map[NodeID]uint64{}}
+func newMembers(configurations []ConfigurationAt) members {
+	m := members{configurations: configurations, incarnations: map[NodeID]uint64{}}
 	m.quorum = m.inForce().quorum()
 	return m
 }
@@ -34,15 +34,15 @@ func newMembers(history []ConfigurationAt) members {
 // mayBeInForce returns the configurations that may be in force in the cluster: the last that is known to be
 // committed, and those after it.
 func (m *members) mayBeInForce(commit Index) []ConfigurationAt {
-	i := len(m.history) - 1
+	i := len(m.configurations) - 1
 	//mutant:false 2 uncommitted-configuration-is-final
-	for i > 0 && m.history[i].Index > commit {
+	for i > 0 && m.configurations[i].Index > commit {
 		i--
 	}
-	return m.history[i:]
+	return m.configurations[i:]
 }
 
-func (m *members) inForce() ConfigurationAt { return m.history[len(m.history)-1] }
+func (m *members) inForce() ConfigurationAt { return m.configurations[len(m.configurations)-1] }
 
 // Configuration returns the configuration in force. It must not be changed.
 func (r *Raft) Configuration() ConfigurationAt { return r.members.inForce() }
@@ -50,12 +50,13 @@ func (r *Raft) Configuration() ConfigurationAt { return r.members.inForce() }
 // append appends entries to the log. Configurations among them take effect immediately.
 func (r *Raft) append(es ...Entry) {
 	r.log.append(es...)
-	r.clearFormerIfReached()
+	r.clearLostLogIfReached()
 	for i := range es {
 		if es[i].Type == EntryConfiguration {
 			c, err := DecodeConfiguration(es[i].Data)
 			must.Be1(err == nil, "configuration entry %d is valid: created here or checked on receipt", es[i].Index)
-			r.members.history = append(r.members.history, ConfigurationAt{Index: es[i].Index, Configuration: c})
+			at := ConfigurationAt{Index: es[i].Index, Configuration: c}
+			r.members.configurations = append(r.members.configurations, at)
 			r.configurationChanged()
 		}
 	}
@@ -63,14 +64,14 @@ func (r *Raft) append(es ...Entry) {
 
 // undoConfigurations reverts the configurations at index i and later, which are being truncated.
 func (r *Raft) undoConfigurations(i Index) {
-	h := r.members.history
+	h := r.members.configurations
 	n := len(h)
 	//mutant:boundary 2 first-truncated-configuration-stays
 	for n > 1 && h[n-1].Index >= i {
 		n--
 	}
 	if n < len(h) {
-		r.members.history = h[:n:n]
+		r.members.configurations = h[:n:n]
 		r.configurationChanged()
 	}
 }
@@ -78,17 +79,17 @@ func (r *Raft) undoConfigurations(i Index) {
 // compactConfigurations discards the configurations that can never take effect again: all before the last one at or
 // below index i. They are committed.
 func (r *Raft) compactConfigurations(i Index) {
-	h := r.members.history
+	h := r.members.configurations
 	//mutant:true 2 compaction-drops-a-needed-configuration
 	for len(h) > 1 && h[1].Index <= i {
 		h = h[1:]
 	}
-	r.members.history = h
+	r.members.configurations = h
 }
 
 // resetConfigurations replaces the history with a snapshot's configuration.
 func (r *Raft) resetConfigurations(c ConfigurationAt) {
-	r.members.history = []ConfigurationAt{c.orFirst(r.config.Configuration)}
+	r.members.configurations = []ConfigurationAt{c.orFirst(r.config.Configuration)}
 	// The incarnations known here may be older than the snapshot: a member may since have left and rejoined with an
 	// empty disk. A leader that recorded the old incarnation would lock the member out.
 	//mutant:skip incarnations-survive-a-snapshot
@@ -161,7 +162,7 @@ const removedPeerTimeouts = 5
 func (r *Raft) mayStand() bool {
 	//mutant:true 1 campaign-with-a-lost-log
 	//mutant:true 2 campaign-by-a-non-voter
-	return !r.isBehindFormer() && r.isListedAs(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })
+	return !r.isBehindLostLog() && r.isListedAs(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })
 }
 
 // mayVote reports whether this server may grant votes: it is a voter or learner in a configuration that may be in
@@ -175,7 +176,7 @@ func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
 
 // isMember reports whether this server, with its current data directory, may be a member.
 func (r *Raft) isMember() bool {
-	if c := r.former.Members; len(c.Members) > 0 {
+	if c := r.lostLog.Members; len(c.Members) > 0 {
 		m, ok := c.Member(r.config.ID)
 		//mutant:true 1 lost-log-of-a-non-member-votes
 		//mutant:true 2 lost-log-of-another-directory-votes

@@ -215,7 +215,7 @@ func (i *interpreter) members(cmd script.Command) {
 		s.disk.removeGroup()
 		s.joins = cmd.Bool("joins", true)
 		c.logf("n%d has no log any more; it had one up to %s, and is in %s",
-			s.id, at(s.disk.former.LastIndex, s.disk.former.LastTerm), describeHardState(s.disk.hardState))
+			s.id, at(s.disk.lostLog.LastIndex, s.disk.lostLog.LastTerm), describeHardState(s.disk.hardState))
 	}
 }
 

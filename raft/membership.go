@@ -105,15 +105,15 @@ const rejectedChangesMax = 64
 // nothing has changed. Otherwise a duplicate could start the change after all, if a learner has caught up or a voter
 // has become reachable since.
 func (r *Raft) startForwardedChange(c Change) *ChangeError {
-	for i := range r.refusals {
+	for i := range r.rejectedChanges {
 		//mutant:false rejected-change-starts-later
-		if r.refusals[i].ID == c.ID {
-			return &r.refusals[i]
+		if r.rejectedChanges[i].ID == c.ID {
+			return &r.rejectedChanges[i]
 		}
 	}
 	e := r.startChange(c)
 	if e != nil && e.Reason != ChangeBusy { // after ChangeBusy the caller retries with the same ID
-		r.refusals = append(r.refusals[max(0, len(r.refusals)+1-rejectedChangesMax):], *e)
+		r.rejectedChanges = append(r.rejectedChanges[max(0, len(r.rejectedChanges)+1-rejectedChangesMax):], *e)
 	}
 	return e
 }
@@ -350,7 +350,7 @@ func (r *Raft) tendMembers() {
 
 // leavePending returns the successor of a pending configuration, or false while the new voters are not ready.
 func (r *Raft) leavePending(c Configuration) (Configuration, bool) {
-	lagging := c.ids(func(m Member) bool { return r.lacks(m) != "" })
+	lagging := c.ids(func(m Member) bool { return r.promotionBlocker(m) != "" })
 	//mutant:false atomic-change-split
 	if len(lagging) > 0 && !c.Apart {
 		return c, false
@@ -394,9 +394,9 @@ func (r *Raft) hasNewQuorum(c Configuration) bool {
 // hasConfiguration reports whether a member has persisted the configuration in force.
 func (r *Raft) hasConfiguration(id NodeID) bool { return r.reached(id) >= r.members.inForce().Index }
 
-// lacks returns the reason why a learner cannot be promoted yet (§4.2.1). It returns "" if the member is ready, or is
-// not being promoted.
-func (r *Raft) lacks(m Member) string {
+// promotionBlocker returns the reason why a learner cannot be promoted yet (§4.2.1). It returns "" if the member is
+// ready, or is not being promoted.
+func (r *Raft) promotionBlocker(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
 	}
@@ -416,7 +416,7 @@ func (r *Raft) lacks(m Member) string {
 	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // it needs that entry to vote: see mayVote
 		return "is catching up"
 	}
-	return r.machineLacks(p)
+	return r.machineBlocker(p)
 }
 
 // notReady is Raft.lacks for Change.Ready, which also rejects a learner that applies entries too slowly.
@@ -424,7 +424,7 @@ func (r *Raft) notReady(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
 	}
-	reason := r.lacks(m)
+	reason := r.promotionBlocker(m)
 	if reason == "" && r.hasApplyLag(r.peer(m.ID)) {
 		return "applies entries more than an election timeout after the leader"
 	}
@@ -460,7 +460,7 @@ func (r *Raft) isUnrecorded(m Member) bool {
 // isCaughtUp reports whether p's last catch-up round and the current one have each taken less than an election timeout.
 // A server that does not respond starts no new round.
 func (r *Raft) isCaughtUp(p *peer) bool {
-	return p.caughtUp && r.ticks-p.roundBegan < uint64(r.config.ElectionTicks)
+	return p.caughtUp && r.ticks-p.roundStartedAt < uint64(r.config.ElectionTicks)
 }
 
 // countRound times catch-up rounds (§4.2.1). A round ends when the peer has the log as it was at the round's start. If
@@ -469,8 +469,8 @@ func (r *Raft) countRound(p *peer) {
 	if p.matchIndex < p.roundEnd {
 		return
 	}
-	p.caughtUp = r.ticks-p.roundBegan < uint64(r.config.ElectionTicks)
-	p.roundEnd, p.roundBegan = r.log.last, r.ticks
+	p.caughtUp = r.ticks-p.roundStartedAt < uint64(r.config.ElectionTicks)
+	p.roundEnd, p.roundStartedAt = r.log.last, r.ticks
 }
 
 // ChangeWaits describes what the membership change in progress is waiting for, or returns "" if there is none. Only the
@@ -494,7 +494,7 @@ func (r *Raft) ChangeWaits() string {
 	}
 	var waits []string
 	for _, m := range c.Members {
-		reason := r.lacks(m)
+		reason := r.promotionBlocker(m)
 		if reason == "" {
 			continue
 		}

@@ -139,12 +139,12 @@ func TestRejectedChangeStaysRejected(t *testing.T) {
 		t.Errorf("a duplicate got the reply %+v, and %v is in force", got, l.raft.Configuration())
 	}
 	another := ForwardChange{Term: m.Term, Change: Change{ID: 1000, Members: m.Change.Members}}
-	if got := ask(another); got.Reason != 0 || len(l.raft.refusals) != rejectedChangesMax {
+	if got := ask(another); got.Reason != 0 || len(l.raft.rejectedChanges) != rejectedChangesMax {
 		t.Errorf("another change of that kind got the reply %+v, and %d rejections are remembered",
-			got, len(l.raft.refusals))
+			got, len(l.raft.rejectedChanges))
 	}
 	l.raft.becomeFollower(0)
-	if l.raft.refusals != nil {
+	if l.raft.rejectedChanges != nil {
 		t.Error("the rejections were kept after the leader stepped down")
 	}
 }

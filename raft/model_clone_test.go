@@ -18,7 +18,7 @@ func (r *Raft) clone() *Raft {
 	for i, b := range c.log.cache.blocks {
 		c.log.cache.blocks[i] = slices.Clone(b)
 	}
-	c.votesGranted, c.votesRefused = maps.Clone(r.votesGranted), maps.Clone(r.votesRefused)
+	c.votesGranted, c.votesDenied = maps.Clone(r.votesGranted), maps.Clone(r.votesDenied)
 	c.peers = slices.Clone(r.peers)
 	for i, p := range c.peers {
 		q := *p
@@ -35,10 +35,10 @@ func (r *Raft) clone() *Raft {
 	s.earlier = slices.Clone(s.earlier)
 	c.forwards.probes = slices.Clone(r.forwards.probes)
 	c.lease.rounds = slices.Clone(r.lease.rounds)
-	c.forwards.unanswered = slices.Clone(r.forwards.unanswered)
+	c.forwards.unacknowledged = slices.Clone(r.forwards.unacknowledged)
 	c.inflow.streams = slices.Clone(r.inflow.streams)
-	c.refusals = slices.Clone(r.refusals)
-	c.members.history = slices.Clone(r.members.history)
+	c.rejectedChanges = slices.Clone(r.rejectedChanges)
+	c.members.configurations = slices.Clone(r.members.configurations)
 	q := &c.members.quorum
 	q.voters, q.old = slices.Clone(q.voters), slices.Clone(q.old)
 	c.members.incarnations = maps.Clone(r.members.incarnations)
@@ -49,17 +49,17 @@ func (r *Raft) clone() *Raft {
 
 // neverChanged lists the field paths that a core and its clone may share.
 var neverChanged = map[string]bool{
-	".config.Configuration.Members":                    true, // "It is never changed in place"
-	".peers[].loaded":                                  true, // only resliced
-	".config.Labels":                                   true, // only read
-	".former.Members.Members":                          true,
-	".members.history[].Configuration.Members":         true,
-	".refusals[].Unreachable":                          true,
-	".config.Rand":                                     true, // always the same number
-	".log.cache.blocks[][].Data":                       true, // immutable once appended
-	".disk.withheld[].Envelope.Message":                true,
-	".forwards.unanswered[].ForwardProposals.Commands": true,
-	".forwards.unanswered[].ids":                       true,
+	".config.Configuration.Members":                        true, // "It is never changed in place"
+	".peers[].loaded":                                      true, // only resliced
+	".config.Labels":                                       true, // only read
+	".lostLog.Members.Members":                             true,
+	".members.configurations[].Configuration.Members":      true,
+	".rejectedChanges[].Unreachable":                       true,
+	".config.Rand":                                         true, // always the same number
+	".log.cache.blocks[][].Data":                           true, // immutable once appended
+	".disk.withheld[].Envelope.Message":                    true,
+	".forwards.unacknowledged[].ForwardProposals.Commands": true,
+	".forwards.unacknowledged[].ids":                       true,
 }
 
 // TestCloneSharesNothing fails when the core gains a field that its clone would share.

@@ -312,7 +312,7 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 			can(inputCrash, uint32(left+1))
 		}
 	}
-	if !leads && r.raft.currentTerm < x.terms && (r.disk.former.LastIndex == 0 && !r.wiped || r.raft.mayStand()) {
+	if !leads && r.raft.currentTerm < x.terms && (r.disk.lostLog.LastIndex == 0 && !r.wiped || r.raft.mayStand()) {
 		can(inputCampaign, 0)
 		can(inputTimeout, 0)
 	}

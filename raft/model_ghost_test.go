@@ -202,7 +202,7 @@ func (g *ghost) checkLogMatching(s *replica, log *chain) {
 func (g *ghost) store(m *model, s *replica) {
 	t, n := s.raft.currentTerm, uint8(s.durable.n)
 	kept := s.durable.to(Index(g.stored[t][s.id]))
-	if lost := kept == nil || !kept.isPrefixOf(g.leaders[t].log); lost && s.disk.former.LastIndex == 0 && !s.wiped {
+	if lost := kept == nil || !kept.isPrefixOf(g.leaders[t].log); lost && s.disk.lostLog.LastIndex == 0 && !s.wiped {
 		violate("S6 committed is durable",
 			"n%d had stored the log of the leader of term %d up to %d, and is in that term, and has no more than %v",
 			s.id, t, g.stored[t][s.id], s.durable.entry)

@@ -60,7 +60,7 @@ func (e *encoder) disk(d *disk) {
 	e.entries(d.log)
 	e.index(d.first)
 	e.entries(d.snapshot)
-	e.former(&d.former)
+	e.lostLog(&d.lostLog)
 	e.number(uint64(len(d.saves)))
 	for _, s := range d.saves {
 		e.state(s.HardState)
@@ -70,7 +70,7 @@ func (e *encoder) disk(d *disk) {
 	}
 }
 
-func (e *encoder) former(f *Former) {
+func (e *encoder) lostLog(f *Former) {
 	e.index(f.LastIndex)
 	e.term(f.LastTerm)
 	e.configuration(f.Members)
@@ -219,16 +219,16 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.term(r.log.baseTerm)
 	e.index(r.log.cache.first)
 	e.set(r.votesGranted)
-	e.set(r.votesRefused)
+	e.set(r.votesDenied)
 	e.number(uint64(r.heartbeatElapsed))
 	if r.config.Incarnation != 0 && r.reportedCommit > r.commitIndex { // otherwise it has no effect
 		e.b = append(e.b, byte(r.reportedCommit))
 	}
-	e.flags(r.founded, r.machine.lost, r.config.UncommittedBytesMax == 1)
-	e.former(&r.former)
+	e.flags(r.bootstrapped, r.machine.lost, r.config.UncommittedBytesMax == 1)
+	e.lostLog(&r.lostLog)
 	e.term(r.ledTerm)
 	e.flags(r.rivals.deferredFor == r.currentTerm+1)
-	e.flags(r.votesGranted != nil, r.votesRefused != nil, r.leaderUnreachable, r.applyLoading,
+	e.flags(r.votesGranted != nil, r.votesDenied != nil, r.leaderUnreachable, r.applyLoading,
 		r.electionElapsed >= r.config.ElectionTicks)
 	e.peers(r)
 	e.durability(r)
@@ -247,8 +247,8 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.term(r.inflow.forgotten)
 	e.number(uint64(r.preference.count))
 	e.number(uint64(r.stalls.count))
-	e.number(uint64(len(r.members.history)))
-	for _, c := range r.members.history {
+	e.number(uint64(len(r.members.configurations)))
+	for _, c := range r.members.configurations {
 		e.index(c.Index)
 		e.configuration(c.Configuration)
 	}
@@ -283,7 +283,7 @@ func (e *encoder) peers(r *Raft) {
 		e.number(p.readSeq)
 		e.aged(r, p.heardAt)
 		e.index(p.roundEnd)
-		e.aged(r, p.roundBegan)
+		e.aged(r, p.roundStartedAt)
 		e.index(p.removedBy)
 		e.number(p.doubt.round)
 		e.index(p.doubt.match)
@@ -360,17 +360,17 @@ var notInKey = map[string]string{
 	".peers[].promised": "no leases", ".lease.now": "no leases", ".lease.clockKnown": "no leases",
 	".lease.promised": "no leases", ".lease.rounds": "no leases",
 	".disk.seq": "seqs count from here", ".disk.saves[].seq": "relative to disk.seq",
-	".disk.withheld[].seq":  "relative to disk.seq",
-	".peers[].heardAt":      "but for being an election timeout ago",
-	".peers[].roundBegan":   "but for being an election timeout ago",
-	".disk.saves[].since":   "but for being an election timeout ago",
-	".peers[].removedSince": "it is compared with more timeouts than a model lets pass",
-	".reads.askedAt":        "no model repeats requests for reads", ".transfer.since": "a model says when it is over",
-	".begun": "only with Config.FirstLeader", ".transfer.targetSince": "a model says when it is over",
-	".sleep": "no model sleeps", ".peers[].watched": "no model sleeps", ".peers[].gone": "no model sleeps",
-	".peers[].asleep": "no model sleeps", ".members.steady": "of the configuration: asserted",
+	".disk.withheld[].seq":    "relative to disk.seq",
+	".peers[].heardAt":        "but for being an election timeout ago",
+	".peers[].roundStartedAt": "but for being an election timeout ago",
+	".disk.saves[].since":     "but for being an election timeout ago",
+	".peers[].removedSince":   "it is compared with more timeouts than a model lets pass",
+	".reads.askedAt":          "no model repeats requests for reads", ".transfer.since": "a model says when it is over",
+	".started": "only with Config.FirstLeader", ".transfer.targetSince": "a model says when it is over",
+	".quiescence": "no model quiesces", ".peers[].watched": "no model quiesces", ".peers[].gone": "no model quiesces",
+	".peers[].quiesced": "no model quiesces", ".members.steady": "of the configuration: asserted",
 	".peers[].entriesAt": "with a heartbeat in each tick none is left out",
-	".refusals":          "nobody passes a change on", ".preference.last": "without priorities nobody asks",
+	".rejectedChanges":   "nobody passes a change on", ".preference.last": "without priorities nobody asks",
 	".machine":                       "but for lost state: no model takes time to restore or has versions",
 	".peers[].machine.version":       "but for being zero",
 	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",
@@ -383,17 +383,17 @@ var notInKey = map[string]string{
 	".peers[].loaded":  "as catchUp",
 	".forwards.probes": "asserted", ".peers[].catchUp": "no model's log fills the smallest window",
 	".roundTrip": "no model repeats requests", ".reads.askedFirstAt": "no model repeats requests",
-	".forwards.unanswered": "asserted", ".forwards.bytes": "asserted", ".forwards.sent": "asserted",
+	".forwards.unacknowledged": "asserted", ".forwards.bytes": "asserted", ".forwards.sent": "asserted",
 	".forwards.probing": "asserted", ".forwards.askedAt": "asserted", ".forwards.wait": "asserted",
-	".inflow.streams":                                    "asserted",
-	".members.quorum":                                    "of members.history: asserted",
-	".disk.withheld[].Envelope.Message":                  "written by message",
-	".members.history[].Configuration.Members[].Address": "no model has any",
-	".members.history[].Configuration.Members[].Name":    "no model has any",
-	".members.history[].Configuration.Members[].Data":    "no model has any",
-	".former.Members.Members[].Address":                  "no model has any",
-	".former.Members.Members[].Name":                     "no model has any",
-	".former.Members.Members[].Data":                     "no model has any",
+	".inflow.streams":                   "asserted",
+	".members.quorum":                   "of members.configurations: asserted",
+	".disk.withheld[].Envelope.Message": "written by message",
+	".members.configurations[].Configuration.Members[].Address": "no model has any",
+	".members.configurations[].Configuration.Members[].Name":    "no model has any",
+	".members.configurations[].Configuration.Members[].Data":    "no model has any",
+	".lostLog.Members.Members[].Address":                        "no model has any",
+	".lostLog.Members.Members[].Name":                           "no model has any",
+	".lostLog.Members.Members[].Data":                           "no model has any",
 }
 
 // TestKeyHasEverything fails when the core gains a field that the state key omits. Different states could then have the

@@ -12,9 +12,9 @@ func (x *explorer) expandRepair(s *state, r *replica, can func(inputKind, ...uin
 		}
 		can(inputLoseTail, uint32(r.durable.n))
 	}
-	repairs := r.raft.isBehindFormer()
+	repairs := r.raft.isBehindLostLog()
 	for _, n := range s.replicas[:x.servers] {
-		if o := x.replicas.values[n]; o != r && (repairs || o.raft.isBehindFormer()) {
+		if o := x.replicas.values[n]; o != r && (repairs || o.raft.isBehindLostLog()) {
 			can(inputFetch, uint32(o.id)|uint32(o.memory.n)<<8|uint32(o.raft.config.Epoch)<<16)
 		}
 	}

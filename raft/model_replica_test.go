@@ -526,7 +526,7 @@ func (s *step) check() {
 		violate("model", "the log of n%d ends at %d, but its saves end at %d", s.id, l.last, len(s.log))
 	}
 	if r.previous != r.state() || r.forwards.stream != 0 || len(r.inflow.streams) > 0 ||
-		len(r.forwards.unanswered) > 0 {
+		len(r.forwards.unacknowledged) > 0 {
 		violate("model", "n%d has state that its key does not capture", s.id)
 	}
 	want := s.model.configurationOf(s.log).Configuration

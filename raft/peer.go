@@ -41,9 +41,9 @@ type peer struct {
 	tried       bool // it has been a target of the latest transfer
 
 	// Catch-up rounds (§4.2.1): whether the last one was short enough, and the current one's end index and start.
-	caughtUp   bool
-	roundEnd   Index
-	roundBegan uint64
+	caughtUp       bool
+	roundEnd       Index
+	roundStartedAt uint64
 
 	steadySince uint64 // Raft.ticks since when the peer has kept up
 
@@ -51,9 +51,9 @@ type peer struct {
 	placement peerPlacement
 
 	// Quiescence, as of the leader's last check.
-	watched bool // the peer's host monitors this host
-	gone    bool // the peer is down, and the others quiesce without it
-	asleep  bool // it has acknowledged a heartbeat of sleep.round, and has been sent nothing else since
+	watched  bool // the peer's host monitors this host
+	gone     bool // the peer is down, and the others quiesce without it
+	quiesced bool // it has acknowledged a heartbeat of sleep.round, and has been sent nothing else since
 
 	// Detection of a lost log: see lostlog.go.
 	doubt doubt
@@ -72,7 +72,7 @@ func newPeer(id NodeID, next Index, ticks uint64) *peer {
 	// heardAt starts at the current tick, so that a new leader has an election timeout to reach the peer.
 	return &peer{
 		id: id, nextIndex: next, probing: true,
-		heardAt: ticks, roundEnd: next - 1, roundBegan: ticks, steadySince: ticks,
+		heardAt: ticks, roundEnd: next - 1, roundStartedAt: ticks, steadySince: ticks,
 	}
 }
 

@@ -65,8 +65,8 @@ type candidate struct {
 	hasFailed   bool // to take over in the last attempt
 }
 
-// place returns the voter that should lead instead, or zero.
-func place(s situation, candidates []candidate) (NodeID, reason) {
+// chooseLeader returns the voter that should lead instead, or zero.
+func chooseLeader(s situation, candidates []candidate) (NodeID, reason) {
 	for why := diskStalled; why < reasons; why++ {
 		var best *candidate
 		for i := range candidates {

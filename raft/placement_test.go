@@ -2,8 +2,8 @@ package raft
 
 import "testing"
 
-// TestPlace starts from a healthy leader with two equal candidates, n2 and n3. Each row changes some facts.
-func TestPlace(t *testing.T) {
+// TestChooseLeader starts from a healthy leader with two equal candidates, n2 and n3. Each row changes some facts.
+func TestChooseLeader(t *testing.T) {
 	const ms = 1_000_000
 	type facts struct {
 		situation
@@ -86,7 +86,7 @@ func TestPlace(t *testing.T) {
 		for _, change := range row.changes {
 			change(&f)
 		}
-		if to, why := place(f.situation, candidates); to != row.to || why != row.why {
+		if to, why := chooseLeader(f.situation, candidates); to != row.to || why != row.why {
 			t.Errorf("%s: n%d for reason %d, want n%d for reason %d", row.name, to, why, row.to, row.why)
 		}
 	}

@@ -64,7 +64,7 @@ func (r *Raft) tickPlacement() {
 			candidates = append(candidates, r.candidate(p))
 		}
 	}
-	to, why := place(r.situation(), candidates)
+	to, why := chooseLeader(r.situation(), candidates)
 	isBackingOff := r.ticks < r.placement.retryAt && why >= r.placement.failedFor
 	if to == 0 || isBackingOff {
 		return

@@ -11,14 +11,14 @@ type Silence func(NodeID) uint64
 // NeverHeard is the Silence of a host that was never heard from, or that does not monitor this one.
 const NeverHeard = 1 << 40
 
-// sleep is a server's quiescence state.
-type sleep struct {
-	asleep  bool // the server needs no ticks
-	allowed bool // MaySleep was called since the last Tick: the host has no pending calls
+// quiescence is a server's quiescence state.
+type quiescence struct {
+	quiesced bool // the server needs no ticks
+	allowed  bool // MaySleep was called since the last Tick: the host has no pending calls
 
 	// On followers. woken: the leader may not know that this server has woken up, so it is notified repeatedly.
-	woken  bool
-	tellAt uint64 // Raft.ticks
+	woken    bool
+	notifyAt uint64 // Raft.ticks
 
 	// On leaders.
 	quietSince uint64 // Raft.ticks since when the group has been idle
@@ -32,16 +32,16 @@ const (
 )
 
 // Asleep reports whether the server is quiesced: it needs no ticks until Wake.
-func (r *Raft) Asleep() bool { return r.sleep.asleep }
+func (r *Raft) Asleep() bool { return r.quiescence.quiesced }
 
 // MaySleep allows the group to quiesce: it reports that this server's host has no pending calls. Call it after a Tick;
 // without it a server stays awake. The group must first be idle for after ticks. silence covers the hosts that monitor
 // this one, and counts from the last message that the other host is known to have received from this one.
 func (r *Raft) MaySleep(after uint64, silence Silence) {
-	s := &r.sleep
+	s := &r.quiescence
 	s.allowed = true
 	switch {
-	case r.role != Leader || s.asleep:
+	case r.role != Leader || s.quiesced:
 	case !r.isQuiet():
 		s.quietSince, s.round = r.ticks, 0
 	case r.ticks-s.quietSince < after:
@@ -52,7 +52,7 @@ func (r *Raft) MaySleep(after uint64, silence Silence) {
 
 // advanceQuiescence takes an idle leader's next step: it lets its peers quiesce, and quiesces once they have.
 func (r *Raft) advanceQuiescence(silence Silence) {
-	s := &r.sleep
+	s := &r.quiescence
 	ready := r.updatePeerReadiness(silence)
 	switch {
 	case !ready:
@@ -60,7 +60,7 @@ func (r *Raft) advanceQuiescence(silence Silence) {
 	case s.round == 0:
 		r.startRoundForAll()
 		s.round = r.reads.round
-	case !slices.ContainsFunc(r.peers, func(p *peer) bool { return !p.gone && !p.asleep }):
+	case !slices.ContainsFunc(r.peers, func(p *peer) bool { return !p.gone && !p.quiesced }):
 		r.quiesce()
 	}
 }
@@ -115,7 +115,7 @@ func (r *Raft) waitsForLeader(id NodeID) bool {
 // mayQuiescePeer reports whether a heartbeat to p may let it quiesce. Only a server whose host monitors this one gets
 // such a heartbeat: others might not support it.
 func (r *Raft) mayQuiescePeer(p *peer) bool {
-	if r.sleep.round == 0 || !r.sleep.allowed {
+	if r.quiescence.round == 0 || !r.quiescence.allowed {
 		return false
 	}
 	return p.watched && p.matchIndex == r.log.last && r.isQuiet()
@@ -123,7 +123,7 @@ func (r *Raft) mayQuiescePeer(p *peer) bool {
 
 // quiesce stops this server's ticks. From now on only an input, or failure detection between hosts, wakes it.
 func (r *Raft) quiesce() {
-	r.sleep.asleep = true
+	r.quiescence.quiesced = true
 	//mutant:skip lease-survives-quiescence
 	r.revokeLease() // a pause of the clock would go unreported while quiesced
 	r.event(EventAsleep, r.leader, r.log.last)
@@ -133,9 +133,9 @@ func (r *Raft) quiesce() {
 // it has applied all those entries and has no request pending with the leader.
 func (r *Raft) maybeQuiesceFollower(last Index) {
 	// Proposals forwarded in an earlier term are not retransmitted, and may never get a response.
-	forwards := len(r.forwards.unanswered) > 0 && r.forwards.term == r.currentTerm
+	forwards := len(r.forwards.unacknowledged) > 0 && r.forwards.term == r.currentTerm
 	pending := len(r.reads.waiting)+len(r.reads.asked) > 0 || forwards
-	if pending || !r.sleep.allowed {
+	if pending || !r.quiescence.allowed {
 		return
 	}
 	if last == r.log.last && r.isSettled() {
@@ -146,7 +146,7 @@ func (r *Raft) maybeQuiesceFollower(last Index) {
 // SleepsThrough reports whether m leaves the server quiesced: it is a late duplicate of a follower's report that it has
 // quiesced. The host drops it.
 func (r *Raft) SleepsThrough(m Message) bool {
-	if !r.sleep.asleep || r.role != Leader {
+	if !r.quiescence.quiesced || r.role != Leader {
 		return false
 	}
 	reply, ok := m.(AppendEntriesReply)
@@ -167,10 +167,10 @@ func (r *Raft) SleepsWell(silence Silence) bool {
 // Wake ends quiescence. The host calls it before any other input to a quiesced server, and when SleepsWell is false.
 // The server then behaves as if heartbeats had continued for as long as the hosts heard from each other.
 func (r *Raft) Wake(silence Silence) {
-	if !r.sleep.asleep {
+	if !r.quiescence.quiesced {
 		return
 	}
-	r.sleep = sleep{quietSince: r.ticks, allowed: true} // a duplicate of the last heartbeat quiesces it again
+	r.quiescence = quiescence{quietSince: r.ticks, allowed: true} // a duplicate of the last heartbeat quiesces it again
 	r.event(EventAwake, r.leader, 0)
 	if r.role == Leader {
 		r.startRoundForAll() // the new round shows followers that the leader is awake
@@ -187,7 +187,7 @@ func (r *Raft) Wake(silence Silence) {
 	r.resetElectionTimer()
 	if silent := silence(r.leader); silent < uint64(r.config.ElectionTicks) {
 		r.electionElapsed = int(silent)
-		r.sleep.woken, r.sleep.tellAt = true, r.ticks
+		r.quiescence.woken, r.quiescence.notifyAt = true, r.ticks
 		return
 	}
 	r.Unreachable(r.leader)
@@ -195,7 +195,7 @@ func (r *Raft) Wake(silence Silence) {
 
 // ensureAwake wakes the server for an input. A host that monitors other hosts has already called Wake.
 func (r *Raft) ensureAwake() {
-	if r.sleep.asleep {
+	if r.quiescence.quiesced {
 		r.Wake(func(NodeID) uint64 { return 0 })
 	}
 }
@@ -203,10 +203,10 @@ func (r *Raft) ensureAwake() {
 // notifyAwake notifies the leader that this server is awake, unless the leader has woken it. Otherwise the leader might
 // stay quiesced, and this server would miss its heartbeats and campaign.
 func (r *Raft) notifyAwake() {
-	s := &r.sleep
+	s := &r.quiescence
 	hasLeader := r.role == Follower && r.leader != 0
-	if s.woken && hasLeader && r.ticks >= s.tellAt {
-		s.tellAt = r.ticks + uint64(r.config.HeartbeatTicks)
+	if s.woken && hasLeader && r.ticks >= s.notifyAt {
+		s.notifyAt = r.ticks + uint64(r.config.HeartbeatTicks)
 		r.send(r.leader, Awake{Term: r.currentTerm})
 	}
 }
@@ -216,6 +216,6 @@ func (r *Raft) onAwake(from NodeID, m Awake) {
 	r.updateTerm(m.Term)
 	if p := r.peer(from); p != nil && m.Term == r.currentTerm {
 		r.startRoundForAll()
-		r.sleep.quietSince, r.sleep.round, p.asleep = r.ticks, 0, false
+		r.quiescence.quietSince, r.quiescence.round, p.quiesced = r.ticks, 0, false
 	}
 }

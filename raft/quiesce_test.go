@@ -23,7 +23,7 @@ func TestBusyLeaderStaysAwake(t *testing.T) {
 		prepare(f)
 		f.drain()
 		f.MaySleep(0, allHeard)
-		f.want((f.sleep.round != 0) == (name == "nothing"), "quiescence to wait for %s", name)
+		f.want((f.quiescence.round != 0) == (name == "nothing"), "quiescence to wait for %s", name)
 	}
 }
 

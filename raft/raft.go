@@ -40,9 +40,9 @@ type Raft struct {
 	leader      NodeID // of currentTerm; zero while unknown
 
 	// Volatile state on candidates: the responses of the others, reset when a candidacy starts. On a follower,
-	// votesRefused has the voters that have reported its removal: see acceptsRemoval.
+	// votesDenied has the voters that have reported its removal: see acceptsRemoval.
 	votesGranted map[NodeID]bool
-	votesRefused map[NodeID]bool
+	votesDenied  map[NodeID]bool
 
 	// Volatile state on leaders: nextIndex[], matchIndex[] and the other per-peer state, in the order of the
 	// configuration. It is nil on other servers.
@@ -69,26 +69,26 @@ type Raft struct {
 	applyLoading  bool // a Load for the state machine is in progress
 	machine       machine
 
-	rivals     rivals
-	reads      reads
-	lease      lease
-	proposals  proposals
-	forwards   forwards // on followers
-	inflow     inflow
-	roundTrip  uint64        // on followers: the ticks that the leader last took to respond
-	transfer   transfer      // on leaders
-	refusals   []ChangeError // on leaders: rejected forwarded changes, oldest first
-	preference attempts      // to transfer leadership for priority or distance
-	stalls     attempts      // to transfer leadership because the disk is stalled
-	fallbacks  attempts      // to transfer leadership from a degraded leader to an unfit voter
-	yields     attempts      // to transfer leadership to a voter that reaches more voters
-	placement  placement     // on leaders
-	members    members
-	former     Former
-	ledTerm    Term // the last term that this server has led since it started; zero after a truncation
-	founded    bool // see bootstrap.go
-	begun      bool // see firstleader.go
-	sleep      sleep
+	rivals          rivals
+	reads           reads
+	lease           lease
+	proposals       proposals
+	forwards        forwards // on followers
+	inflow          inflow
+	roundTrip       uint64        // on followers: the ticks that the leader last took to respond
+	transfer        transfer      // on leaders
+	rejectedChanges []ChangeError // on leaders: rejected forwarded changes, oldest first
+	preference      attempts      // to transfer leadership for priority or distance
+	stalls          attempts      // to transfer leadership because the disk is stalled
+	fallbacks       attempts      // to transfer leadership from a degraded leader to an unfit voter
+	yields          attempts      // to transfer leadership to a voter that reaches more voters
+	placement       placement     // on leaders
+	members         members
+	lostLog         Former
+	ledTerm         Term // the last term that this server has led since it started; zero after a truncation
+	bootstrapped    bool // see bootstrap.go
+	started         bool // see firstleader.go
+	quiescence      quiescence
 
 	reportedCommit Index // the highest LeaderCommit since the start: see missedCommit
 
@@ -144,10 +144,10 @@ func New(config Config, s LogState) (*Raft, error) {
 		lastApplied: s.Applied,
 		applying:    s.Applied,
 		members:     newMembers(s.configurations(config.Configuration)),
-		former:      s.Former,
+		lostLog:     s.Former,
 	}
 	r.members.steady = r.isSteady()
-	r.clearFormerIfReached()
+	r.clearLostLogIfReached()
 	r.disk = durability{term: s.HardState, handedState: s.HardState, lastHanded: s.Last, index: s.Last, first: s.First}
 	//mutant:skip read-numbers-repeat-after-restart
 	r.reads.lastSeq = config.Epoch
@@ -230,25 +230,25 @@ func (r *Raft) becomeFollower(leader NodeID) {
 // leaveRole clears the state that belongs to the current role, term or leader.
 func (r *Raft) leaveRole() {
 	r.leader, r.leaderUnreachable = 0, false
-	r.peers, r.votesGranted, r.votesRefused = nil, nil, nil
+	r.peers, r.votesGranted, r.votesDenied = nil, nil, nil
 	//mutant:skip match-survives-a-leader-change
 	r.ack = acknowledgement{}
 	r.transfer, r.placement = transfer{}, placement{}
-	r.refusals = nil
+	r.rejectedChanges = nil
 	r.lease.rounds, r.lease.timeoutNowAt = nil, 0
 	//mutant:skip withheld-response-outlives-its-term
 	r.disk.dropWithheld()
 	//mutant:skip reads-survive-a-leader-change
 	r.abortReads()
-	r.sleep = sleep{quietSince: r.ticks}
+	r.quiescence = quiescence{quietSince: r.ticks}
 }
 
 // Tick reports that one unit of time has passed. A server that is quiesced counts no ticks.
 func (r *Raft) Tick() {
-	if r.sleep.asleep {
+	if r.quiescence.quiesced {
 		return
 	}
-	r.sleep.allowed = false
+	r.quiescence.allowed = false
 	r.ticks++
 	r.electionElapsed++
 	r.tickReads()
@@ -338,10 +338,10 @@ func (r *Raft) IsIdle() bool {
 	e := &r.effects
 	pending := len(e.Messages)+len(e.Events)+len(e.Aborted)+len(e.Refused)+len(e.Changes)+len(e.Reads)+len(e.Load) > 0
 	switch {
-	case pending || !r.begun:
+	case pending || !r.started:
 		return false
 	case r.role == Follower:
-		return !r.sleep.woken
+		return !r.quiescence.woken
 	case r.role != Leader || r.heartbeatElapsed == 0 || r.transfer.to != 0:
 		return false
 	case !r.members.steady && !r.members.inForce().AtRest():
@@ -359,7 +359,7 @@ func (r *Raft) Effects() Effects {
 		r.tendMembers()
 	}
 	switch {
-	case r.sleep.asleep:
+	case r.quiescence.quiesced:
 	case r.role == Leader:
 		r.startReadRound()
 		for _, p := range r.peers {
@@ -393,7 +393,7 @@ func (r *Raft) evict() {
 		consumed = min(consumed, p.matchIndex)
 	}
 	idleBytes := r.config.CacheBytesMax / idleCacheShare
-	if r.sleep.asleep { // or a host would keep that much for each of thousands of groups
+	if r.quiescence.quiesced { // or a host would keep that much for each of thousands of groups
 		idleBytes = 0
 	}
 	r.log.cache.evict(min(evictable, consumed), idleBytes)

@@ -127,7 +127,7 @@ func (w *world) mayLoseEntries(s *server) bool {
 	for _, other := range w.servers {
 		// A server that has rejoined without the initial members votes only once its log has a configuration.
 		unconfigured := other.joins && other.disk.lives > 0 && len(configurationsOf(other.disk.recovered())) == 0
-		if other != s && (other.disk.isBehindFormer() || unconfigured) {
+		if other != s && (other.disk.isBehindLostLog() || unconfigured) {
 			return false
 		}
 		for _, at := range append(configurationsOf(other.log), w.configurationOf(nil)) {
@@ -152,7 +152,7 @@ func (w *world) removeGroupOne() {
 		return
 	}
 	s.disk.removeGroup()
-	if len(s.disk.former.Members.Members) > 0 { // otherwise only its settings say that it may vote
+	if len(s.disk.lostLog.Members.Members) > 0 { // otherwise only its settings say that it may vote
 		s.joins = s.joins || w.rand.IntN(2) == 0
 	}
 	w.logf("n%d has no log any more, and is in %s", s.id, describeHardState(s.disk.hardState))

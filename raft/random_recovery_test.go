@@ -13,7 +13,7 @@ func (w *world) corruptOne() {
 	w.crashServer(s)
 	intact := len(s.disk.snapshot)
 	s.disk.corrupt(intact+w.rand.IntN(len(s.disk.recovered())-intact+1), w.rand.IntN(2) == 0)
-	w.logf("n%d finds its log corrupt after entry %d: %+v", s.id, len(s.disk.log), s.disk.former)
+	w.logf("n%d finds its log corrupt after entry %d: %+v", s.id, len(s.disk.log), s.disk.lostLog)
 	w.seen["corrupt logs"]++
 	w.start(s)
 	w.fetchEntries(s)
@@ -90,7 +90,7 @@ func (w *world) tendRecoveries() {
 			continue
 		}
 		// Without a first entry or an unknown end, the group was removed: the host then waits for a leader.
-		if s.raft.LacksFormer() && (len(s.log) > 0 || s.disk.former.LastIndex == UnknownIndex) {
+		if s.raft.LacksFormer() && (len(s.log) > 0 || s.disk.lostLog.LastIndex == UnknownIndex) {
 			w.fetchEntries(s)
 		}
 		if w.lost != nil && s.raft.Replace(w.lost.id, w.lost.incarnation, true) == nil {

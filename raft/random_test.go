@@ -153,7 +153,7 @@ func newWorld(r *rand.Rand) *world {
 	if c != nil {
 		w.clock = c.read
 	}
-	w.epochStep, w.confirms, w.sleep = 1<<32, true, pick(0, 1)
+	w.epochStep, w.confirms, w.quiescence = 1<<32, true, pick(0, 1)
 	w.config.UnsafeRejoin = r.IntN(8) == 0 // it must be safe as long as no disk is lost
 	w.addServers()
 	if ms := w.config.Configuration.Members; r.IntN(2) == 0 {
@@ -197,7 +197,7 @@ func newWorld(r *rand.Rand) *world {
 		{3 * r.IntN(2), (*world).reportHealth},
 		{3, (*world).pauseLeader},
 		{2, (*world).limitUncommitted},
-		{2 * int(w.sleep), (*world).idle},
+		{2 * int(w.quiescence), (*world).idle},
 	}
 	for i := range w.weights {
 		w.weights[i].of = w.weights[i].of * (4 + r.IntN(16)) / 10 // vary the mix from run to run
@@ -514,7 +514,7 @@ func (w *world) changeHost() {
 // read finished.
 func (w *world) checkLiveness() {
 	w.logf("all faults cease")
-	w.busy, w.sleep = nil, 0
+	w.busy, w.quiescence = nil, 0
 	clear(w.cut)
 	for _, s := range w.servers {
 		s.manualPersist, s.manualApply, s.manualLoad, s.manualSend = false, false, false, false

@@ -127,7 +127,7 @@ func newLaggingWorld() *world {
 func (w *world) hasRecovered(s *server) bool {
 	c := w.members()
 	m, _ := c.Member(s.id)
-	complete := len(s.disk.log) >= len(w.checks.committed) && !s.disk.isBehindFormer()
+	complete := len(s.disk.log) >= len(w.checks.committed) && !s.disk.isBehindLostLog()
 	return complete && c.AtRest() && m.Incarnation == s.incarnation
 }
 

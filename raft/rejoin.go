@@ -35,26 +35,26 @@ func (f *Former) isAhead(lastTerm Term, last Index) bool {
 // IsOutgrown reports whether the log has caught up with the lost log position, which is then no longer needed.
 func (s LogState) IsOutgrown() bool { return !s.Former.isAhead(s.LastTerm(), s.Last) }
 
-// isBehindFormer reports whether this server's log ends before its lost log position.
-func (r *Raft) isBehindFormer() bool { return r.former.LastIndex > 0 }
+// isBehindLostLog reports whether this server's log ends before its lost log position.
+func (r *Raft) isBehindLostLog() bool { return r.lostLog.LastIndex > 0 }
 
-// clearFormerIfReached drops the lost log position once the log has caught up with it. Call it when the log has grown.
-func (r *Raft) clearFormerIfReached() {
+// clearLostLogIfReached drops the lost log position once the log has caught up with it. Call it when the log has grown.
+func (r *Raft) clearLostLogIfReached() {
 	//mutant:true 2 lost-position-cleared-early
-	if r.isBehindFormer() && !r.former.isAhead(r.log.lastTerm(), r.log.last) {
-		r.former = Former{}
+	if r.isBehindLostLog() && !r.lostLog.isAhead(r.log.lastTerm(), r.log.last) {
+		r.lostLog = Former{}
 	}
 }
 
 // wasMember reports whether this server is behind its lost log position, and was a member at that position.
 func (r *Raft) wasMember() bool {
-	_, ok := r.former.Members.Member(r.config.ID)
+	_, ok := r.lostLog.Members.Member(r.config.ID)
 	return ok
 }
 
 // lastKnownConfiguration returns the previous log's configuration if there is one, and otherwise the one in force.
 func (r *Raft) lastKnownConfiguration() Configuration {
-	if c := r.former.Members; len(c.Members) > 0 {
+	if c := r.lostLog.Members; len(c.Members) > 0 {
 		return c
 	}
 	return r.members.inForce().Configuration

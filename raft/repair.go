@@ -47,12 +47,12 @@ func (r *Raft) Led() (Term, Index) {
 }
 
 // LacksFormer reports whether this server's log ends before LogState.Former.
-func (r *Raft) LacksFormer() bool { return r.isBehindFormer() }
+func (r *Raft) LacksFormer() bool { return r.isBehindLostLog() }
 
 func (r *Raft) onRepair(m Repair) {
 	if r.boundsLostLog(m) {
-		r.former.LastIndex = m.LedIndex
-		r.clearFormerIfReached()
+		r.lostLog.LastIndex = m.LedIndex
+		r.clearLostLogIfReached()
 	}
 	// A candidate's votes are for the configuration that it had when it asked for them.
 	//mutant:false 1 repair-under-a-leader
@@ -76,7 +76,7 @@ func (r *Raft) boundsLostLog(m Repair) bool {
 	}
 	//mutant:true 1 known-lost-position-overwritten
 	//mutant:true 2 lost-log-bounded-by-another-term
-	return r.former.LastIndex == UnknownIndex && m.LedTerm == r.former.LastTerm
+	return r.lostLog.LastIndex == UnknownIndex && m.LedTerm == r.lostLog.LastTerm
 }
 
 // continuesLog reports whether m has entries that follow the log's last one, and none beyond the current term.

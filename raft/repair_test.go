@@ -56,7 +56,8 @@ func TestRepairBoundsTheLostLog(t *testing.T) {
 	} {
 		f := newFixture(t, lostUpTo(test.lost, 2))
 		f.receive(2, test.m)
-		f.want(f.former.LastIndex == test.want, "position %d, not %d, after %+v", test.want, f.former.LastIndex, test.m)
+		f.want(f.lostLog.LastIndex == test.want, "position %d, not %d, after %+v", test.want,
+			f.lostLog.LastIndex, test.m)
 	}
 	f := newFixture(t, lostUpTo(UnknownIndex, 2))
 	for _, m := range []Repair{

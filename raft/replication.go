@@ -103,13 +103,13 @@ func (r *Raft) sendAppendEntries(p *peer, es []Entry) {
 	prev := p.nextIndex - 1
 	prevTerm, ok := r.log.term(prev)
 	must.Be1(ok, "the term of PrevLogIndex %d is known: the entry is not compacted", prev)
-	sleep := len(es) == 0 && r.mayQuiescePeer(p)
+	quiesces := len(es) == 0 && r.mayQuiescePeer(p)
 	r.send(p.id, AppendEntries{
 		Term: r.currentTerm, LeaderID: r.config.ID,
 		PrevLogIndex: prev, PrevLogTerm: prevTerm, Entries: es,
-		LeaderCommit: r.commitIndex, ReadSeq: r.reads.round, Sleep: sleep,
+		LeaderCommit: r.commitIndex, ReadSeq: r.reads.round, Sleep: quiesces,
 	})
-	p.asleep = p.asleep && sleep // any other request wakes it
+	p.quiesced = p.quiesced && quiesces // any other request wakes it
 	p.commitSent, p.readSeqSent = r.commitIndex, r.reads.round
 	if len(es) > 0 && !p.probing {
 		var bytes uint64
@@ -142,12 +142,12 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 		return err
 	}
 	//mutant:false 1 bootstrap-forgotten
-	r.founded = r.founded || m.LeaderCommit > 0
+	r.bootstrapped = r.bootstrapped || m.LeaderCommit > 0
 	r.reportedCommit = max(r.reportedCommit, m.LeaderCommit)
 	//mutant:later read-round-never-new
 	newRound := m.ReadSeq > r.ack.readSeq
 	r.ack.readSeq = max(r.ack.readSeq, m.ReadSeq)
-	r.sleep.woken = r.sleep.woken && !newRound // an earlier round may be from before the leader quiesced
+	r.quiescence.woken = r.quiescence.woken && !newRound // an earlier round may be from before the leader quiesced
 
 	// 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§3.5). What is
 	//    committed is in every later leader's log (Leader Completeness), so there the logs agree even where the entry
@@ -284,7 +284,7 @@ func (r *Raft) sendAcknowledgement() {
 	//mutant:min 1 append-acknowledged-before-sync
 	r.sendWhenTermDurable(r.leader, AppendEntriesReply{
 		Term: r.currentTerm, Success: true, MatchIndex: min(r.ack.match, r.disk.index),
-		PrevLogIndex: r.ack.prev, ReadSeq: r.ack.readSeq, Promise: r.config.Promise, Asleep: r.sleep.asleep,
+		PrevLogIndex: r.ack.prev, ReadSeq: r.ack.readSeq, Promise: r.config.Promise, Asleep: r.quiescence.quiesced,
 		LacksState: r.lacksState(), CommandVersion: max(1, r.machine.version), Applied: r.lastApplied,
 	})
 }
@@ -302,7 +302,7 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 	}
 	p.heard, p.heardAt, p.unreachable = true, r.ticks, false
 	p.readSeq = max(p.readSeq, m.ReadSeq)
-	p.asleep = m.Asleep && r.sleep.round != 0 && m.ReadSeq >= r.sleep.round
+	p.quiesced = m.Asleep && r.quiescence.round != 0 && m.ReadSeq >= r.quiescence.round
 	r.countPromise(p, m)
 	r.confirmReads()
 	if m.Success {

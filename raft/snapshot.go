@@ -97,7 +97,7 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 // durable immediately. In-flight saves belong to the discarded log, and make nothing after index durable.
 func (r *Raft) install(index Index, term Term, configuration []byte) {
 	r.log.reset(index, term)
-	r.clearFormerIfReached()
+	r.clearLostLogIfReached()
 	c, err := DecodeConfiguration(configuration)
 	must.Be1(err == nil, "the configuration of the snapshot at %d was validated on receipt", index)
 	//mutant:skip snapshot-configuration-ignored

@@ -81,7 +81,7 @@ func (r *Raft) Status() Status {
 func (r *Raft) Renew(s *Status) {
 	*s = Status{
 		ID: r.config.ID, Role: r.role, Term: r.currentTerm, VotedFor: r.votedFor, Leader: r.leader,
-		Asleep:     r.sleep.asleep,
+		Asleep:     r.quiescence.quiesced,
 		FirstIndex: r.log.first, LastIndex: r.log.last, LastTerm: r.log.lastTerm(),
 		CommitIndex: r.commitIndex, DurableIndex: r.disk.index, AppliedIndex: r.lastApplied,
 		Configuration: r.members.inForce(), ChangeWaits: r.ChangeWaits(), Peers: s.Peers[:0],

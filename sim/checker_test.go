@@ -281,14 +281,14 @@ func TestChecker(t *testing.T) {
 		}},
 		{"rejected, then applied", "Outcome", func(s stage) {
 			check.CheckerOf(s).Wrote(&record.Call{
-				Operation: record.Operation{Value: 100, Outcome: record.OutcomeRefused},
+				Operation: record.Operation{Value: 100, Outcome: record.OutcomeRejected},
 			})
 			s.replicates()
 		}},
 		{"applied, then rejected", "Outcome", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Wrote(&record.Call{
-				Operation: record.Operation{Value: 100, Outcome: record.OutcomeRefused},
+				Operation: record.Operation{Value: 100, Outcome: record.OutcomeRejected},
 			})
 		}},
 		{"applied elsewhere", "Outcome", func(s stage) {
@@ -304,17 +304,17 @@ func TestChecker(t *testing.T) {
 		{"a different response returned", "Session", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Replied(100, []byte("a"))
-			check.CheckerOf(s).Answered(&record.Call{
+			check.CheckerOf(s).Responded(&record.Call{
 				Operation: record.Operation{Value: 100, Index: 1},
 			}, 1, []byte("b"), true)
 		}},
 		{"an evicted response returned", "Session", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Replied(100, []byte("a"))
-			check.CheckerOf(s).Answered(&record.Call{Operation: record.Operation{Value: 100, Index: 1}}, 1, nil, false)
+			check.CheckerOf(s).Responded(&record.Call{Operation: record.Operation{Value: 100, Index: 1}}, 1, nil, false)
 		}},
 		{"a response evicted although there is space", "Session", func(s stage) {
-			s.Knobs.Sessions.AnswerBytesMax = 0
+			s.Knobs.Sessions.ResponseBytesMax = 0
 			check.CheckerOf(s).TooMuch(0)
 		}},
 		{"applied after its session had expired", "Session", func(s stage) {
@@ -324,7 +324,7 @@ func TestChecker(t *testing.T) {
 			check.CheckerOf(s).Replied(100, nil)
 		}},
 		{"rejected in its session, then applied", "Outcome", func(s stage) {
-			check.CheckerOf(s).Refuse(100)
+			check.CheckerOf(s).Reject(100)
 			s.replicates()
 		}},
 		{"other sessions in a snapshot", "Snapshot State", func(s stage) {

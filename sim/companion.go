@@ -81,7 +81,7 @@ func (c *Cluster[C, R]) Fail(format string, args ...any) {
 }
 
 // Tell adds a line to the story of the run, which -v shows with -sim.seed.
-func (c *Cluster[C, R]) Tell(format string, args ...any) { c.trial.w.Tell(format, args...) }
+func (c *Cluster[C, R]) Tell(format string, args ...any) { c.trial.w.Logf(format, args...) }
 
 // Process is one process of a member, as a companion sees it. Functions passed to it are called only while the process
 // runs, never after it has crashed.
@@ -177,7 +177,7 @@ func (p *Process[C, R]) propose(o *host.Order, command C, then func(R, error)) {
 				then(reply, op.Err)
 			})()
 		}
-		client.ClientsOf(t.w).Begin(op)
+		client.ClientsOf(t.w).Register(op)
 	})
 }
 
@@ -197,7 +197,7 @@ func (p *Process[C, R]) Read(then func(error)) {
 				then(nil)
 			})()
 		}
-		client.ClientsOf(w).Begin(op)
+		client.ClientsOf(w).Register(op)
 	})
 }
 

@@ -39,7 +39,7 @@ func (t *trial[C, R]) diskOf(m *cluster.Member) *embeddedDisk[C, R] {
 func (t *trial[C, R]) diskFor(m *cluster.Member) *embeddedDisk[C, R] {
 	d := t.diskOf(m)
 	if d != nil && d.reported {
-		m.Tell("has its state machine's corrupt disk wiped")
+		m.Logf("has its state machine's corrupt disk wiped")
 	}
 	if d == nil || d.reported {
 		d = &embeddedDisk[C, R]{Disk: t.Disk(), fresh: d != nil}
@@ -58,12 +58,12 @@ func (v *visitor[C, R]) tolerates(err error) bool {
 	case v.disk.corrupt:
 		v.disk.reported = true
 		v.w.Report.NoticedRot++
-	case v.disk.Room != nil && fault.LacksRoom(v.m, err):
-		v.w.Report.LackedRoom++
+	case v.disk.Room != nil && fault.LacksSpace(v.m, err):
+		v.w.Report.LackedSpace++
 	default:
 		return false
 	}
-	v.m.Tell("its state machine: %v", err)
+	v.m.Logf("its state machine: %v", err)
 	v.errored, v.applying = true, nil
 	return true
 }
@@ -101,8 +101,8 @@ func (t *trial[C, R]) Rot(m *cluster.Member) (what string) {
 	return what
 }
 
-// IsDamaged implements cluster.Embedder.
-func (t *trial[C, R]) IsDamaged(m *cluster.Member) bool {
+// IsCorrupt implements cluster.Embedder.
+func (t *trial[C, R]) IsCorrupt(m *cluster.Member) bool {
 	d := t.diskOf(m)
 	return d != nil && d.reported
 }
@@ -136,4 +136,4 @@ func (t *trial[C, R]) HadRot(m *cluster.Member) bool {
 }
 
 // SoleKeepers implements cluster.Embedder.
-func (t *trial[C, R]) SoleKeepers() bool { return t.reference.IsSoleKeeper() }
+func (t *trial[C, R]) SoleKeepers() bool { return t.reference.HasKeepsAlone() }

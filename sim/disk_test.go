@@ -226,11 +226,11 @@ func TestDiskOfMachine(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			all.LackedRoom += r.LackedRoom
+			all.LackedSpace += r.LackedSpace
 			all.NoticedRot += r.NoticedRot
 			all.Rots += r.Rots
 		}
-		if all.LackedRoom == 0 || all.Rots == 0 || all.NoticedRot == 0 {
+		if all.LackedSpace == 0 || all.Rots == 0 || all.NoticedRot == 0 {
 			t.Errorf("%s: %+v", name, all)
 		}
 	}

@@ -38,7 +38,7 @@ func (v *visitor[C, R]) withDiskError(what string, f func() error) error {
 		return err
 	}
 	w.Report.DiskErrorsOfMachines++
-	v.m.Tell("its state machine's disk has failed at operation %d of %s", n, what)
+	v.m.Logf("its state machine's disk has failed at operation %d of %s", n, what)
 	v.m.Die(cluster.Death{})
 	panic(cluster.Died{})
 }

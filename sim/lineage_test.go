@@ -34,7 +34,7 @@ type guarded struct {
 
 func newGuarded(m *cluster.Member) *guarded {
 	g := &guarded{m: m}
-	g.guard = handshake.NewGuard(g, lineage.Record{Previous: m.Host.Former(), Membership: g.State().Membership})
+	g.guard = handshake.NewGuard(g, lineage.Record{Previous: m.Host.PreviousIDs(), Membership: g.State().Membership})
 	return g
 }
 
@@ -47,9 +47,9 @@ func (g *guarded) State() handshake.State {
 
 func (g *guarded) HasOtherKey(transport.Meeting, raft.Index) bool { return false }
 
-func (g *guarded) IsRejectedBy(raft.NodeID) bool { return true }
-func (g *guarded) BegunTwice(raft.NodeID, bool)  { g.stops = true }
-func (g *guarded) Supersede(raft.NodeID)         { g.stops = true }
+func (g *guarded) IsRejectedBy(raft.NodeID) bool       { return true }
+func (g *guarded) BootstrappedTwice(raft.NodeID, bool) { g.stops = true }
+func (g *guarded) Supersede(raft.NodeID)               { g.stops = true }
 
 func (g *guarded) Lost(raft.NodeID) { g.stops = g.stops || !g.State().IsReplacing }
 
@@ -74,7 +74,7 @@ func (g *guarded) Replace(q peerquery.Replace) peerquery.Replacement {
 func (g *guarded) dial(peer *guarded) error { return g.vet(peer, false) }
 
 func (g *guarded) vet(peer *guarded, isCalled bool) error {
-	ask := func(form string) (wire.Answer, error) {
+	ask := func(form string) (wire.HelloReply, error) {
 		a, _ := peerquery.Serve(peer, form)
 		return a, nil
 	}

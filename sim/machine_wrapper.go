@@ -140,7 +140,7 @@ func (v *visitor[C, R]) apply(batch []host.Entry) error {
 		e := &batch[i]
 		x := v.applied[e.Index]
 		if v.m != nil && v.w.Story != nil {
-			v.m.Tell("applies entry %d, %s: %s", e.Index, x.command, show(a))
+			v.m.Logf("applies entry %d, %s: %s", e.Index, x.command, show(a))
 		}
 		if !v.equal(a, x.reply) {
 			v.w.Fail("Same Answers", "%s replies to entry %d, %s, with %s, and %s with %s (%s)",
@@ -405,8 +405,8 @@ func (v *visitor[C, R]) sync() error {
 	return err
 }
 
-// IsSoleKeeper implements cluster.EmbeddedDurable.
-func (v *visitor[C, R]) IsSoleKeeper() bool {
+// HasKeepsAlone implements cluster.EmbeddedDurable.
+func (v *visitor[C, R]) HasKeepsAlone() bool {
 	_, is := v.machine.(balsa.OnDemandSnapshotter)
 	return is
 }

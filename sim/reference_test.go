@@ -39,7 +39,7 @@ func endOf(i, session raft.Index) raft.Entry {
 // TestReference injects one wrong decision about what to apply at a time.
 func TestReference(t *testing.T) {
 	all, two := host.SessionLimits{}, host.SessionLimits{SessionsMax: 2}
-	least := host.SessionLimits{OpenMax: 1, AnswersMax: 1}
+	least := host.SessionLimits{OpenMax: 1, ResponsesMax: 1}
 	for _, test := range []struct {
 		name  string
 		want  string

@@ -207,9 +207,9 @@ func (s *total) checkReads(t *testing.T) {
 	for l := range s.reads {
 		for p, n := range s.reads[l] {
 			mustServe := record.Condition(p) == record.Leads || record.Condition(p) == record.Follows
-			if n.Asked == 0 && s.runs >= 1000 || n.Answered == 0 && mustServe {
+			if n.Asked == 0 && s.runs >= 1000 || n.Responded == 0 && mustServe {
 				t.Errorf("%v reads on a member that is %v: %d requested, %d served",
-					plan.Level(l), record.Condition(p), n.Asked, n.Answered)
+					plan.Level(l), record.Condition(p), n.Asked, n.Responded)
 			}
 		}
 	}

@@ -91,7 +91,7 @@ func (p shown) FindAddress(address string) peerquery.Lookup {
 // shownAt has the server at each address, for one survey.
 type shownAt map[string]shown
 
-func (all shownAt) Ask(_ context.Context, address, form string) (a wire.Answer, _ error) {
+func (all shownAt) Ask(_ context.Context, address, form string) (a wire.HelloReply, _ error) {
 	p, responds := all[address], false
 	if p.isOld && strings.HasPrefix(form, "+call:") { // 0.8.0 takes that for an address
 		form = "unknown"

@@ -13,13 +13,13 @@ import (
 // TestQuiescence runs clusters whose group quiesces whenever it is idle.
 func TestQuiescence(t *testing.T) {
 	long.Sweep(t)
-	runWorkload(t, "sleep", seedsOr(6), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
+	runWorkload(t, "sleep", seedsOr(6), record.Quiesces, record.WakesForLeader, record.QuiescesWithout)
 }
 
 // TestRemovals runs clusters whose hosts remove the group, and join it again.
 func TestRemovals(t *testing.T) {
 	long.Sweep(t)
-	runWorkload(t, "removals", seedsOr(6), record.LacksFormerLog, record.VotesWithoutLog)
+	runWorkload(t, "removals", seedsOr(6), record.BehindLostLog, record.VotesWithoutLog)
 }
 
 // TestGroups runs hosts with many groups.

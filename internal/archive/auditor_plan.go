@@ -9,7 +9,7 @@ import (
 )
 
 // rehearse makes the choice with which a restore of this cluster starts. inspect covers the rest of the restore.
-func (a *auditor) rehearse(ctx context.Context, c *catalog, own *history) error {
+func (a *auditor) rehearse(ctx context.Context, c *catalog, own *backupHistory) error {
 	if !c.isServers() {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (a *auditor) rehearse(ctx context.Context, c *catalog, own *history) error 
 }
 
 // inspect checks that the history is restorable. It returns an error only if the check itself failed.
-func (a *auditor) inspect(ctx context.Context, c *catalog, h *history) (found auditResult, _ error) {
+func (a *auditor) inspect(ctx context.Context, c *catalog, h *backupHistory) (found auditResult, _ error) {
 	versions, err := c.loadVersions(ctx, h)
 	if err != nil {
 		return found, err
@@ -58,7 +58,7 @@ func needsFull(cause error) error {
 }
 
 // loadVersions lists the parts of the newest full backup and the log after it, and keeps the latter for segmentsAfter.
-func (a *Archive) loadVersions(ctx context.Context, h *history) (map[string]string, error) {
+func (a *Archive) loadVersions(ctx context.Context, h *backupHistory) (map[string]string, error) {
 	versions, full := map[string]string{}, h.newest().Last.Point
 	for _, r := range rangesFrom(h.id, full) {
 		more, err := a.versions(ctx, r.dir, r.after)

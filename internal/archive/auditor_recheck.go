@@ -17,7 +17,7 @@ const checksPerAudit = 30
 // baseline is what the last whole audit has read, if it found no fault.
 type baseline struct {
 	at      time.Time
-	history *history
+	history *backupHistory
 	claim   string // empty if it is lost, and no restore needs it
 
 	checks   int            // since then

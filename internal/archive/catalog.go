@@ -13,7 +13,7 @@ import (
 // catalog is a snapshot of an archive's manifests and ownership records.
 type catalog struct {
 	*Archive
-	all     []*history
+	all     []*backupHistory
 	records records
 	pending string   // see read
 	claimed []string // the histories of the latest valid claims; several if they were made concurrently
@@ -89,7 +89,7 @@ func (c *catalog) loadUnclaimed(ctx context.Context) error {
 
 func (c *catalog) hasSeveralHistories() bool {
 	isOther := func(id string) bool { return !c.isClaimed(id) }
-	return slices.ContainsFunc(c.all, func(h *history) bool { return isOther(h.id) }) ||
+	return slices.ContainsFunc(c.all, func(h *backupHistory) bool { return isOther(h.id) }) ||
 		slices.ContainsFunc(c.records, func(r record) bool { return r.kind != kindSignal && isOther(r.history) })
 }
 
@@ -111,7 +111,7 @@ func (c *catalog) maySkip(id string, err error) bool {
 // hasUnrecordedSuccessor reports whether a history has replaced id, and the claim has not retired that successor, as
 // when the successor's own claim is lost or corrupt. Both then contend, so no restore takes either by default.
 func (c *catalog) hasUnrecordedSuccessor(id string) bool {
-	return len(c.claimed) > 0 && slices.ContainsFunc(c.intact(), func(h *history) bool {
+	return len(c.claimed) > 0 && slices.ContainsFunc(c.intact(), func(h *backupHistory) bool {
 		_, listed := c.claim.entryFor(h.id)
 		return !listed && h.id != id && slices.Contains(h.newest().Replaces, id)
 	})
@@ -131,7 +131,7 @@ func (c *catalog) findClaims(ctx context.Context) error {
 			} else if len(log) == 0 && c.records.reached(r.history).kind == "" {
 				continue
 			}
-			c.all = append(c.all, &history{id: r.history, corrupt: corrupt(fullDir+r.history+"-*",
+			c.all = append(c.all, &backupHistory{id: r.history, corrupt: corrupt(fullDir+r.history+"-*",
 				"the current history has lost its manifests: to restore another one, name or promote it")})
 		}
 		last, c.claimed = r, append(c.claimed, r.history)
@@ -155,21 +155,21 @@ func (c *catalog) loadClaim(ctx context.Context) error {
 	return nil
 }
 
-func (c *catalog) find(id string) *history {
-	if i := slices.IndexFunc(c.all, func(h *history) bool { return h.id == id }); i >= 0 {
+func (c *catalog) find(id string) *backupHistory {
+	if i := slices.IndexFunc(c.all, func(h *backupHistory) bool { return h.id == id }); i >= 0 {
 		return c.all[i]
 	}
 	return nil
 }
 
-func (c *catalog) intact() []*history {
-	return slices.DeleteFunc(slices.Clone(c.all), func(h *history) bool { return len(h.fulls) == 0 })
+func (c *catalog) intact() []*backupHistory {
+	return slices.DeleteFunc(slices.Clone(c.all), func(h *backupHistory) bool { return len(h.fulls) == 0 })
 }
 
 func (c *catalog) isClaimed(id string) bool { return slices.Equal(c.claimed, []string{id}) }
 
 // pick returns the history whose ID starts with id, or the current one if id is empty. It has an intact manifest.
-func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
+func (c *catalog) pick(ctx context.Context, id string) (*backupHistory, error) {
 	h, err := c.match(ctx, id)
 	if err == nil {
 		err = h.checkManifests()
@@ -181,11 +181,11 @@ func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
 }
 
 // match is pick for a history that need not be restorable.
-func (c *catalog) match(ctx context.Context, id string) (*history, error) {
+func (c *catalog) match(ctx context.Context, id string) (*backupHistory, error) {
 	if len(c.all) == 0 {
 		return nil, c.explainEmpty(ctx)
 	}
-	found := slices.DeleteFunc(slices.Clone(c.all), func(h *history) bool {
+	found := slices.DeleteFunc(slices.Clone(c.all), func(h *backupHistory) bool {
 		return !strings.HasPrefix(h.id, strings.ToLower(id))
 	})
 	var err error
@@ -222,7 +222,7 @@ func (c *catalog) explainEmpty(ctx context.Context) error {
 }
 
 // contenders returns the current history or, if that is ambiguous, all histories that an operator must choose from.
-func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
+func (c *catalog) contenders(ctx context.Context) (found []*backupHistory, _ error) {
 	if len(c.claimed) == 0 {
 		return c.infer(ctx, c.all)
 	}
@@ -249,7 +249,7 @@ func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
 	return found, nil
 }
 
-func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
+func (c *catalog) ambiguous(ctx context.Context, among []*backupHistory) error {
 	var texts []string
 	for _, h := range among {
 		text, err := c.describe(ctx, h)
@@ -263,7 +263,7 @@ func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
 	return errors.Join(fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", ")), c.claimErr)
 }
 
-func (c *catalog) describe(ctx context.Context, h *history) (string, error) {
+func (c *catalog) describe(ctx context.Context, h *backupHistory) (string, error) {
 	if err := c.loadManifests(ctx, h); err != nil || h.isUnreadable() {
 		return "", cmp.Or(err, h.unreadable)
 	}
@@ -274,7 +274,7 @@ func (c *catalog) describe(ctx context.Context, h *history) (string, error) {
 	return fmt.Sprintf("%s, up to %v", strings.Join(h.addresses(), " "), end.Last), err
 }
 
-func joinIDs(all []*history) string {
+func joinIDs(all []*backupHistory) string {
 	var ids []string
 	for _, h := range all {
 		ids = append(ids, h.id)

@@ -327,7 +327,7 @@ func TestLossOfARecoveryIsNamed(t *testing.T) {
 		f.check(err)
 		f.failing[test.failing] = test.failure
 		u := f.uploader(time.Hour)
-		u.options.Former, u.options.Origin = []uint64{former}, test.survivor
+		u.options.PreviousIDs, u.options.Origin = []uint64{former}, test.survivor
 		u.options.Origin.Kind = datadir.Recovered
 		got := u.owner.lostIn(t.Context(), &catalog{Archive: f.Archive, all: all}, all)
 		if !strings.Contains(got, test.want) || (got == "") != (test.want == "") {

@@ -55,7 +55,7 @@ func (c *catalog) choice(ctx context.Context, r Restorer) (Choice, error) {
 	return Choice{h.id, end.Last.Point, highest}, err
 }
 
-func (c *catalog) choose(ctx context.Context, r Restorer) (*history, error) {
+func (c *catalog) choose(ctx context.Context, r Restorer) (*backupHistory, error) {
 	h, err := c.match(ctx, r.History)
 	if err == nil && r.History != "" && r.Automatic {
 		h, err = c.ownSuccessor(ctx, h, r.Addresses)
@@ -102,14 +102,14 @@ func (s standing) contends() bool {
 
 // checkAddresses rejects the current history if another one was written from the restorer's addresses, and the current
 // one was not. A drill that starts while production is down is indistinguishable from a restore on other hosts.
-func (c *catalog) checkAddresses(ctx context.Context, current *history, addresses []string) error {
+func (c *catalog) checkAddresses(ctx context.Context, current *backupHistory, addresses []string) error {
 	if len(c.all) == 1 || len(addresses) == 0 || current.hadAnyOf(addresses) {
 		return nil
 	}
 	if err := c.loadAll(ctx); err != nil {
 		return err
 	}
-	among := []*history{current}
+	among := []*backupHistory{current}
 	for _, h := range c.all {
 		mayBeHere := h != current && h.isUnreadable() && errors.Is(h.unreadable, errIsolated) // unlike a cold one
 		if s, _ := c.claim.entryFor(h.id); !s.Retired && (h.hadAnyOf(addresses) || mayBeHere) {
@@ -125,9 +125,9 @@ func (c *catalog) checkAddresses(ctx context.Context, current *history, addresse
 
 // ownSuccessor returns the named history or, if this same setting has already restored the cluster from it, the history
 // that replaced it. Restoring the named one again would discard all later writes.
-func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []string) (*history, error) {
+func (c *catalog) ownSuccessor(ctx context.Context, named *backupHistory, addresses []string) (*backupHistory, error) {
 	contenders, err := c.contenders(ctx)
-	if err == nil && !slices.Equal(contenders, []*history{named}) {
+	if err == nil && !slices.Equal(contenders, []*backupHistory{named}) {
 		err = c.loadAll(ctx)
 	}
 	if err != nil {
@@ -137,7 +137,9 @@ func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []
 }
 
 // decideSuccessor is the decision of ownSuccessor. It makes no request.
-func (c *catalog) decideSuccessor(named *history, contenders []*history, addresses []string) (*history, error) {
+func (c *catalog) decideSuccessor(
+	named *backupHistory, contenders []*backupHistory, addresses []string,
+) (*backupHistory, error) {
 	for _, h := range contenders {
 		if err := h.checkManifests(); err != nil {
 			return nil, err // it may be that successor
@@ -162,7 +164,7 @@ func (c *catalog) decideSuccessor(named *history, contenders []*history, address
 }
 
 // descends reports whether a history has replaced another, directly or not.
-func (c *catalog) descends(h *history, ancestor string) bool {
+func (c *catalog) descends(h *backupHistory, ancestor string) bool {
 	for ids := slices.Clone(h.newest().Replaces); len(ids) > 0 && h.id != ancestor; {
 		n := len(ids)
 		for _, o := range c.intact() {

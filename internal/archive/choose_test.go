@@ -48,14 +48,14 @@ func TestChoice(t *testing.T) {
 // TestSuccessor: a --backup-history that stays set neither discards the cluster's later writes, nor takes another's.
 func TestSuccessor(t *testing.T) {
 	forAll(func(c *choices) {
-		named := &history{id: "named", fulls: []object{{}}}
-		var contenders, own []*history
+		named := &backupHistory{id: "named", fulls: []object{{}}}
+		var contenders, own []*backupHistory
 		for _, id := range oneOf(c, []string{"a"}, []string{"a", "b"}) {
 			m := header{Recorded: c.flag(), Named: c.flag(), Replaces: oneOf(c, nil, []string{named.id})}
 			members := raft.NewConfiguration(1)
 			members.Members[0].Address = oneOf(c, "here", "elsewhere")
 			m.Configuration = raft.AppendConfiguration(nil, members)
-			h := &history{id: id, fulls: []object{{header: m}}}
+			h := &backupHistory{id: id, fulls: []object{{header: m}}}
 			contenders = append(contenders, h)
 			if m.Replaces != nil && members.Members[0].Address == "here" {
 				own = append(own, h)

@@ -64,7 +64,7 @@ func (h *header) writtenBy() lineage.Record { return lineage.OfCluster(h.Cluster
 
 // isFrom reports whether a cluster has written the history's last object, end. The manifest would not do: all members
 // may have been replaced since.
-func (h *history) isFrom(cluster lineage.Record, end header) bool {
+func (h *backupHistory) isFrom(cluster lineage.Record, end header) bool {
 	return lineage.IsOneCluster(lineage.OfCluster(h.newest().Cluster, end.Incarnations), cluster)
 }
 

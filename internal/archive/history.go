@@ -11,8 +11,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// history holds the backups of one continuous Raft log. A restore, a recovery and a disk revert each start a new one.
-type history struct {
+// backupHistory holds the backups of one continuous Raft log. A restore, a recovery and a disk revert each start a new
+// one.
+type backupHistory struct {
 	id         string
 	lastFull   raft.Index // highest index of any manifest, intact or not
 	lastFullAt time.Time  // time of that manifest
@@ -55,7 +56,7 @@ func backupID(p Point) string {
 func dataDir(history string) string { return partsDir + history + "/" }
 
 // segmentsAfter is listSegments, but reuses the history's last listing if it can.
-func (a *Archive) segmentsAfter(ctx context.Context, h *history, after raft.Index) ([]segmentName, error) {
+func (a *Archive) segmentsAfter(ctx context.Context, h *backupHistory, after raft.Index) ([]segmentName, error) {
 	if h.listing == nil || after < h.listing.after {
 		names, err := a.listLog(ctx, h.id, after)
 		if err != nil {
@@ -67,13 +68,13 @@ func (a *Archive) segmentsAfter(ctx context.Context, h *history, after raft.Inde
 }
 
 // loadLog lists the segments after a full backup.
-func (a *Archive) loadLog(ctx context.Context, h *history, full *object) (err error) {
+func (a *Archive) loadLog(ctx context.Context, h *backupHistory, full *object) (err error) {
 	h.segments, err = a.segmentsAfter(ctx, h, full.Last.Index)
 	return err
 }
 
 // lastIndex returns the highest index in any name, also beyond a gap.
-func (h *history) lastIndex() raft.Index {
+func (h *backupHistory) lastIndex() raft.Index {
 	last := h.lastFull
 	for _, s := range h.segments {
 		last = max(last, s.last)
@@ -81,12 +82,12 @@ func (h *history) lastIndex() raft.Index {
 	return last
 }
 
-func (h *history) drop(s segmentName) {
+func (h *backupHistory) drop(s segmentName) {
 	h.segments = slices.DeleteFunc(h.segments, func(o segmentName) bool { return o == s })
 }
 
 // contiguousEnd returns the header of the last object that continues a full backup without a gap.
-func (a *Archive) contiguousEnd(ctx context.Context, h *history, full *object) (header, error) {
+func (a *Archive) contiguousEnd(ctx context.Context, h *backupHistory, full *object) (header, error) {
 	return a.lastIntact(ctx, h, full, func() []segmentName {
 		linked, _ := chain(h.segments, full.Last.Index)
 		return linked
@@ -100,12 +101,12 @@ func (a *Archive) contiguousEndFrom(ctx context.Context, id string, from positio
 	if err != nil {
 		return from, err
 	}
-	end, err := a.contiguousEnd(ctx, &history{segments: all}, &object{header: header{Last: from}})
+	end, err := a.contiguousEnd(ctx, &backupHistory{segments: all}, &object{header: header{Last: from}})
 	return end.Last, err
 }
 
 // head returns the header of the object with the highest index.
-func (a *Archive) head(ctx context.Context, h *history) (header, error) {
+func (a *Archive) head(ctx context.Context, h *backupHistory) (header, error) {
 	return a.lastIntact(ctx, h, h.newest(), func() []segmentName { return h.segments })
 }
 
@@ -114,7 +115,9 @@ const unreadableMax = 8
 
 // lastIntact returns the header of the last intact object. It drops corrupt segments from the end: an uploader may have
 // crashed before it verified its last upload. If later entries are in an unreadable object, it also returns its error.
-func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, list func() []segmentName) (header, error) {
+func (a *Archive) lastIntact(
+	ctx context.Context, h *backupHistory, full *object, list func() []segmentName,
+) (header, error) {
 	var unreadable error
 	var skipped []segmentName
 	for all := list(); len(all) > 0 && len(skipped) < unreadableMax; all = list() {
@@ -137,11 +140,11 @@ func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, list
 }
 
 // loadHead loads a history's log, and returns its head. See lastIntact for one that is unreadable.
-func (a *Archive) loadHead(ctx context.Context, h *history) (header, error) {
+func (a *Archive) loadHead(ctx context.Context, h *backupHistory) (header, error) {
 	if err := a.loadLog(ctx, h, h.newest()); err != nil {
 		return header{}, err
 	}
-	end, err := a.head(ctx, &history{fulls: h.fulls, segments: slices.Clone(h.segments)})
+	end, err := a.head(ctx, &backupHistory{fulls: h.fulls, segments: slices.Clone(h.segments)})
 	if err == nil && len(h.skipped) > 0 && h.skipped[0].index > end.Last.Index {
 		err = h.unreadable
 	}
@@ -149,7 +152,7 @@ func (a *Archive) loadHead(ctx context.Context, h *history) (header, error) {
 }
 
 // addresses returns the peer addresses that the history's cluster had at the full backups that are loaded.
-func (h *history) addresses() (all []string) {
+func (h *backupHistory) addresses() (all []string) {
 	for _, m := range h.fulls {
 		c, _ := raft.DecodeConfiguration(m.Configuration) // an undecodable configuration has no addresses
 		all = append(all, Addresses(c)...)
@@ -182,7 +185,7 @@ func (h *header) hasMajorityOf(addresses []string) bool {
 
 // hadAnyOf reports whether the history's cluster had one of the addresses. On a transport without addresses it is
 // always true.
-func (h *history) hadAnyOf(addresses []string) bool {
+func (h *backupHistory) hadAnyOf(addresses []string) bool {
 	own := h.addresses()
 	return len(own)+len(addresses) == 0 || sharesAny(own, addresses)
 }

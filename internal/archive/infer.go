@@ -18,12 +18,12 @@ const overlapMax = 10 * time.Second
 
 // span is a history and its last point.
 type span struct {
-	*history
+	*backupHistory
 	end Point
 }
 
 // infer returns the histories that no other one has replaced.
-func (a *Archive) infer(ctx context.Context, all []*history) (remaining []*history, _ error) {
+func (a *Archive) infer(ctx context.Context, all []*backupHistory) (remaining []*backupHistory, _ error) {
 	if len(all) <= 1 {
 		return all, nil
 	}
@@ -44,7 +44,7 @@ func (a *Archive) infer(ctx context.Context, all []*history) (remaining []*histo
 	}
 	for _, s := range spans {
 		if !slices.ContainsFunc(spans, s.isReplacedBy) {
-			remaining = append(remaining, s.history)
+			remaining = append(remaining, s.backupHistory)
 		}
 	}
 	if len(remaining) == 0 {
@@ -55,7 +55,7 @@ func (a *Archive) infer(ctx context.Context, all []*history) (remaining []*histo
 
 // checkAbandoned accepts a history without an intact manifest only if its uploader stopped before it stored one, and
 // another history continued for longer. Otherwise it may be the newest one.
-func (a *Archive) checkAbandoned(ctx context.Context, h *history, intact []span) error {
+func (a *Archive) checkAbandoned(ctx context.Context, h *backupHistory, intact []span) error {
 	if len(h.fulls) > 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (s span) isReplacedBy(o span) bool {
 }
 
 // isInferred reports whether the history was started by 0.3.0, which writes no ownership records.
-func (h *history) isInferred() bool { return !h.fulls[0].Recorded }
+func (h *backupHistory) isInferred() bool { return !h.fulls[0].Recorded }
 
 // isTwinOf reports whether two leaders of one cluster each started a history, because the store's listing did not show
 // the other's yet.

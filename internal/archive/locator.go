@@ -29,7 +29,7 @@ type locator struct {
 
 // candidate is a history that this cluster has written.
 type candidate struct {
-	*history
+	*backupHistory
 	head       position
 	replacedBy int  // number of candidates that replace it
 	passedOver bool // another candidate is the current history
@@ -119,7 +119,7 @@ func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, t
 		if h.isEndUnknown() {
 			return false
 		}
-		isOthers := l.owner.isTaken(cat.records, h.id) || l.owner.hasMoved(cat.records, h.history)
+		isOthers := l.owner.isTaken(cat.records, h.id) || l.owner.hasMoved(cat.records, h.backupHistory)
 		return l.owner.continues(cat.records, h) && !isOthers
 	})
 	if !cat.isComplete && (i < 0 || !l.isClearChoice(cat, own[i])) {
@@ -140,7 +140,7 @@ func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, t
 	}
 	encrypted := false
 	if i >= 0 {
-		c, err = l.resume(ctx, own[i].history, term)
+		c, err = l.resume(ctx, own[i].backupHistory, term)
 		encrypted = own[i].encrypted
 	} else if term != 0 {
 		encrypted, err = cat.hasEncrypted(ctx)
@@ -215,7 +215,7 @@ func (l *locator) candidates(ctx context.Context, c *catalog) (own []candidate, 
 			return nil, err
 		}
 		if h.isFrom(self, head) {
-			own = append(own, candidate{history: h, head: head.Last, encrypted: head.Encrypted, endErr: err})
+			own = append(own, candidate{backupHistory: h, head: head.Last, encrypted: head.Encrypted, endErr: err})
 		}
 	}
 	for i := range own {
@@ -251,7 +251,7 @@ func prefer(a, b bool) int {
 }
 
 // resume returns the cursor at the end of what is restorable in a history.
-func (l *locator) resume(ctx context.Context, h *history, term raft.Term) (cursor, error) {
+func (l *locator) resume(ctx context.Context, h *backupHistory, term raft.Term) (cursor, error) {
 	full := h.newest()
 	end, err := l.archive.contiguousEnd(ctx, h, full)
 	if err != nil && !isUnreadableObject(err) {
@@ -272,7 +272,9 @@ func (l *locator) resume(ctx context.Context, h *history, term raft.Term) (curso
 }
 
 // resumeOvertaken moves the cursor back if full backups have overtaken the log, on this leader or on earlier ones.
-func (l *locator) resumeOvertaken(ctx context.Context, h *history, term raft.Term, c cursor) (_ cursor, err error) {
+func (l *locator) resumeOvertaken(
+	ctx context.Context, h *backupHistory, term raft.Term, c cursor,
+) (_ cursor, err error) {
 	for i := len(h.fulls) - 1; h.fulls[i].Archived < h.fulls[i].Last.Index; {
 		i, err = l.archive.fullBefore(ctx, h, i)
 		if err != nil || i < 0 {

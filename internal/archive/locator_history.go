@@ -27,7 +27,7 @@ func (l *locator) newHistory(c *catalog, reverted []candidate) header {
 	}
 	if old := c.find(c.claim.History); old != nil && old.isUnreadable() && l.owner.hasClaimed(c, old) {
 		h.Replaces = append(h.Replaces, old.id)
-		reverted = []candidate{{history: old, endErr: old.unreadable}}
+		reverted = []candidate{{backupHistory: old, endErr: old.unreadable}}
 	}
 	l.reportNewHistory(c, h, reverted)
 	l.proposed = h
@@ -75,7 +75,7 @@ func (l *locator) reportNewHistory(c *catalog, h header, own []candidate) {
 // hasOnlyMoved reports whether the log continues a history that the cluster wrote at other addresses.
 func (l *locator) hasOnlyMoved(c *catalog, own []candidate, descents []descent) bool {
 	for i, o := range own {
-		if descents[i] == descentProven && c.isClaimed(o.id) && l.owner.hasMoved(c.records, o.history) {
+		if descents[i] == descentProven && c.isClaimed(o.id) && l.owner.hasMoved(c.records, o.backupHistory) {
 			return true
 		}
 	}
@@ -84,11 +84,11 @@ func (l *locator) hasOnlyMoved(c *catalog, own []candidate, descents []descent) 
 
 // predecessors returns the histories that a new one replaces: those from which this cluster was restored, recovered or
 // reverted, and all that have replaced those or were replaced by them. A cluster that was bootstrapped empty has none.
-func (l *locator) predecessors(all []*history, reverted []candidate) (ids []string) {
+func (l *locator) predecessors(all []*backupHistory, reverted []candidate) (ids []string) {
 	for _, h := range reverted {
 		ids = append(ids, h.id)
 	}
-	o, previousIDs := cmp.Or(l.options.Restore, l.options.Origin), l.options.Former
+	o, previousIDs := cmp.Or(l.options.Restore, l.options.Origin), l.options.PreviousIDs
 	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
 		previousIDs = append(slices.Clone(previousIDs), l.options.Cluster)
 	}

@@ -76,7 +76,7 @@ func lossOfLog(last raft.Index, term raft.Term, end position) lineage.Loss {
 
 // lossIn loads the end of a history, and compares it with the origin of a cluster that had the previous IDs.
 func (c *catalog) lossIn(
-	ctx context.Context, h *history, o datadir.Origin, previous []uint64,
+	ctx context.Context, h *backupHistory, o datadir.Origin, previous []uint64,
 ) (lineage.Loss, Point, error) {
 	end, err := c.loadHead(ctx, h)
 	if err != nil {

@@ -21,7 +21,7 @@ type manifestName struct {
 }
 
 // listHistories returns the histories that have manifests, and reads none.
-func (a *Archive) listHistories(ctx context.Context) (all []*history, _ error) {
+func (a *Archive) listHistories(ctx context.Context) (all []*backupHistory, _ error) {
 	names, err := a.list(ctx, fullDir, "")
 	for _, name := range names {
 		n, ok := parseName(fullDir, name, 3)
@@ -29,7 +29,7 @@ func (a *Archive) listHistories(ctx context.Context) (all []*history, _ error) {
 			continue
 		}
 		if id := hexID(n[0]); len(all) == 0 || all[len(all)-1].id != id {
-			all = append(all, &history{id: id})
+			all = append(all, &backupHistory{id: id})
 		}
 		h := all[len(all)-1]
 		h.lastFull, h.lastFullAt = raft.Index(n[1]), time.UnixMicro(int64(n[2]))
@@ -39,7 +39,7 @@ func (a *Archive) listHistories(ctx context.Context) (all []*history, _ error) {
 }
 
 // loadUntil prepends older manifests to h.fulls until there are enough, or no more.
-func (a *Archive) loadUntil(ctx context.Context, h *history, ahead int, isEnough func() bool) error {
+func (a *Archive) loadUntil(ctx context.Context, h *backupHistory, ahead int, isEnough func() bool) error {
 	if isEnough() {
 		return nil
 	}
@@ -67,17 +67,17 @@ func (a *Archive) loadUntil(ctx context.Context, h *history, ahead int, isEnough
 }
 
 // loadNewest reads the newest intact manifest.
-func (a *Archive) loadNewest(ctx context.Context, h *history) error {
+func (a *Archive) loadNewest(ctx context.Context, h *backupHistory) error {
 	return a.loadUntil(ctx, h, 0, func() bool { return len(h.fulls) > 0 })
 }
 
 // loadManifests reads all manifests of a history.
-func (a *Archive) loadManifests(ctx context.Context, h *history) error {
+func (a *Archive) loadManifests(ctx context.Context, h *backupHistory) error {
 	return a.loadUntil(ctx, h, smallAhead, func() bool { return false })
 }
 
 // fullBefore returns the position of the full backup before h.fulls[i], or -1. It may shift the others.
-func (a *Archive) fullBefore(ctx context.Context, h *history, i int) (int, error) {
+func (a *Archive) fullBefore(ctx context.Context, h *backupHistory, i int) (int, error) {
 	n := len(h.fulls)
 	err := a.loadUntil(ctx, h, 0, func() bool { return i > 0 || len(h.fulls) > n })
 	return i - 1 + len(h.fulls) - n, err
@@ -85,7 +85,7 @@ func (a *Archive) fullBefore(ctx context.Context, h *history, i int) (int, error
 
 // listedFulls returns all manifests that are not known to be corrupt, oldest first. Those that were not read have only
 // what their names show.
-func (h *history) listedFulls() []object {
+func (h *backupHistory) listedFulls() []object {
 	all := slices.Clone(h.fulls)
 	for _, n := range slices.Concat(h.unread, h.skipped) {
 		last := position{Point: Point{Index: n.index, Time: n.at}}
@@ -96,22 +96,22 @@ func (h *history) listedFulls() []object {
 }
 
 // forgetBefore drops the manifests that were pruned.
-func (h *history) forgetBefore(name string) {
+func (h *backupHistory) forgetBefore(name string) {
 	h.fulls = slices.DeleteFunc(h.fulls, func(o object) bool { return o.name < name })
 	h.skipped = slices.DeleteFunc(h.skipped, func(n manifestName) bool { return n.name < name })
 }
 
-func (h *history) newest() *object { return &h.fulls[len(h.fulls)-1] }
+func (h *backupHistory) newest() *object { return &h.fulls[len(h.fulls)-1] }
 
 // isUnreadable reports whether no manifest can be read, although some may be intact.
-func (h *history) isUnreadable() bool { return len(h.fulls) == 0 && h.unreadable != nil }
+func (h *backupHistory) isUnreadable() bool { return len(h.fulls) == 0 && h.unreadable != nil }
 
-func (h *history) hasUnreadableNewest() bool {
+func (h *backupHistory) hasUnreadableNewest() bool {
 	return h.isUnreadable() || len(h.skipped) > 0 && h.skipped[0].name > h.newest().name
 }
 
 // checkManifests returns an error if the history's manifests do not allow a restore.
-func (h *history) checkManifests() error {
+func (h *backupHistory) checkManifests() error {
 	if len(h.fulls) > 0 {
 		return nil
 	}

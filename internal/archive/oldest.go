@@ -58,7 +58,7 @@ func (a *Archive) Has(ctx context.Context, s RangeStart) bool {
 
 // loadLogIfOnePage sets h.listing if the store returns the whole log in response to a short listing. Otherwise a store
 // that cannot stop early, such as a directory, would read all names twice for each full backup.
-func (a *Archive) loadLogIfOnePage(ctx context.Context, h *history) error {
+func (a *Archive) loadLogIfOnePage(ctx context.Context, h *backupHistory) error {
 	oldest := h.fulls[0].Last.Index
 	names, isComplete, err := a.listFirst(ctx, logDir(h.id), hexID(uint64(oldest+1)), overlapNames)
 	h.listing = nil
@@ -69,7 +69,7 @@ func (a *Archive) loadLogIfOnePage(ctx context.Context, h *history) error {
 }
 
 // isLinked reports whether a full backup is readable, and the log leads from it to the next one.
-func (a *Archive) isLinked(ctx context.Context, h *history, full, next *object) (bool, error) {
+func (a *Archive) isLinked(ctx context.Context, h *backupHistory, full, next *object) (bool, error) {
 	if len(full.Parts) > 0 {
 		if _, err := a.peek(ctx, full.partName(0, full.Parts[0])); objstore.IsFinal(err) && err != nil {
 			return false, nil

@@ -116,7 +116,7 @@ func (o *owner) isTaken(all records, history string) bool {
 
 // hasMoved reports whether this cluster started at other addresses than the history's. It may be a clone whose original
 // is down, so it gets its own history.
-func (o *owner) hasMoved(all records, h *history) bool {
+func (o *owner) hasMoved(all records, h *backupHistory) bool {
 	return o.leader().startedAfter(all.holder(h.id)) && o.holds != h.id && !h.hadAnyOf(o.addresses)
 }
 
@@ -152,7 +152,7 @@ func (o *owner) sendObjections(ctx context.Context, all records) error {
 
 // askHolders writes a question for each history, and returns errWaiting until the holders have had time to object.
 // readAt is a time from before the catalog was read.
-func (o *owner) askHolders(ctx context.Context, readAt time.Time, histories ...*history) (waiting error) {
+func (o *owner) askHolders(ctx context.Context, readAt time.Time, histories ...*backupHistory) (waiting error) {
 	for _, h := range histories {
 		q, asked := o.asked[h.id]
 		if !asked {

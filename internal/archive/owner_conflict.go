@@ -26,7 +26,7 @@ func (o *owner) conflictIn(ctx context.Context, c *catalog, id string) (conflict
 	if err != nil && !errors.Is(err, ErrCorrupt) && !c.isClaimed(id) {
 		return conflict{}, err
 	}
-	found = slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h.id == id })
+	found = slices.DeleteFunc(slices.Clone(found), func(h *backupHistory) bool { return h.id == id })
 	//mutant:false archive-conflict-not-reported
 	if len(found) > 0 || !c.isClaimed(id) {
 		err := fmt.Errorf("a restore would not take this cluster's history %s by default, because of history %s%s: "+
@@ -44,7 +44,7 @@ func (o *owner) conflictIn(ctx context.Context, c *catalog, id string) (conflict
 }
 
 // lostIn describes the writes that a recovery lost, and that another history still has.
-func (o *owner) lostIn(ctx context.Context, c *catalog, others []*history) string {
+func (o *owner) lostIn(ctx context.Context, c *catalog, others []*backupHistory) string {
 	if o.options.Origin.Kind != datadir.Recovered {
 		return ""
 	}
@@ -53,10 +53,10 @@ func (o *owner) lostIn(ctx context.Context, c *catalog, others []*history) strin
 		if c.loadNewest(ctx, h) != nil || h.isUnreadable() {
 			return unchecked
 		}
-		if len(h.fulls) == 0 || !succeeds(o.options.Former, h.newest().Cluster) {
+		if len(h.fulls) == 0 || !succeeds(o.options.PreviousIDs, h.newest().Cluster) {
 			continue
 		}
-		switch loss, end, err := c.lossIn(ctx, h, o.options.Origin, o.options.Former); {
+		switch loss, end, err := c.lossIn(ctx, h, o.options.Origin, o.options.PreviousIDs); {
 		case err != nil:
 			return unchecked
 		case loss == lineage.LossCertain:

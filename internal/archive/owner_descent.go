@@ -31,7 +31,7 @@ func (o *owner) verify(p position) {
 }
 
 // hasClaimed reports whether the claim is for a history of this cluster, or of its clone.
-func (o *owner) hasClaimed(c *catalog, h *history) bool {
+func (o *owner) hasClaimed(c *catalog, h *backupHistory) bool {
 	self := lineage.OfCluster(o.options.Cluster, o.source.Incarnations())
 	return c.claim.History == h.id && lineage.IsOneCluster(c.claim.writtenBy(), self)
 }

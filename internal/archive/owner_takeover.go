@@ -20,7 +20,7 @@ func (o *owner) mayTakeOver(
 		return false, err
 	}
 	m.Cluster, m.Incarnations = o.options.Cluster, o.source.Incarnations()
-	var running []*history
+	var running []*backupHistory
 	ends := map[string]Point{}
 	for _, h := range previous {
 		t, err := o.takeoverOf(ctx, c, h, m)
@@ -50,18 +50,18 @@ func (o *owner) mayTakeOver(
 }
 
 // previous returns the histories that id must replace to become the current one.
-func (o *owner) previous(ctx context.Context, c *catalog, id string) (found []*history, err error) {
+func (o *owner) previous(ctx context.Context, c *catalog, id string) (found []*backupHistory, err error) {
 	for _, claimed := range c.claimed {
 		found = append(found, c.find(claimed))
 	}
 	if len(found) == 0 {
 		found, err = c.infer(ctx, c.intact())
 	}
-	return slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h == nil || h.id == id }), err
+	return slices.DeleteFunc(slices.Clone(found), func(h *backupHistory) bool { return h == nil || h.id == id }), err
 }
 
 // isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
-func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error) {
+func (c *catalog) isOwn(ctx context.Context, h *backupHistory, m *header) (bool, error) {
 	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
 		return c.claimErr == nil && (c.claim.History != h.id || c.claim.isTwinOf(m)), nil
 	}
@@ -73,7 +73,7 @@ func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error
 }
 
 // takeoverOf compares h with the history of m. It stops making requests once they cannot change the decision.
-func (o *owner) takeoverOf(ctx context.Context, c *catalog, h *history, m header) (t takeover, err error) {
+func (o *owner) takeoverOf(ctx context.Context, c *catalog, h *backupHistory, m header) (t takeover, err error) {
 	t.objected = c.records.hasObjection(h.id, uint64(o.term), o.id)
 	if t.objected {
 		return t, nil
@@ -106,12 +106,12 @@ func (o *owner) takeoverOf(ctx context.Context, c *catalog, h *history, m header
 	}
 	source := c.find(hexID(origin.History))
 	t.copied = h.isFrom(m.writtenBy(), end)
-	t.continues = t.copied && isEndKnown && o.continues(c.records, candidate{history: h, head: end.Last})
+	t.continues = t.copied && isEndKnown && o.continues(c.records, candidate{backupHistory: h, head: end.Last})
 	t.grew = asked && h.lastIndex() > q.last
 	t.recovered = origin.Kind == datadir.Recovered
 	t.loss = lineage.LossPossible
 	if isEndKnown {
-		t.loss = decideLoss(origin, o.options.Former, h.id, h.newest().Cluster, end.Last)
+		t.loss = decideLoss(origin, o.options.PreviousIDs, h.id, h.newest().Cluster, end.Last)
 	}
 	t.here = h.hadAnyOf(o.addresses)
 	t.sourceHere = source != nil && source.hadAnyOf(o.addresses)

@@ -410,14 +410,14 @@ func TestShutdownWaitsForTheStart(t *testing.T) {
 
 // TestPredecessors: 1 to 4 are a chain, of which 1 was deleted. Each history has its own cluster ID and address.
 func TestPredecessors(t *testing.T) {
-	var all []*history
+	var all []*backupHistory
 	for _, n := range []uint64{4, 2, 6, 3, 5} {
 		members := []raft.Member{{ID: 1, Address: hexID(n), Suffrage: raft.Voter, Target: raft.Voter}}
 		m := header{Cluster: 10 * n, Configuration: raft.AppendConfiguration(nil, raft.Configuration{Members: members})}
 		if n <= 4 {
 			m.Replaces = []string{hexID(n - 1)}
 		}
-		all = append(all, &history{id: hexID(n), fulls: []object{{header: m}}})
+		all = append(all, &backupHistory{id: hexID(n), fulls: []object{{header: m}}})
 	}
 	for name, test := range map[string]struct {
 		Options
@@ -431,13 +431,13 @@ func TestPredecessors(t *testing.T) {
 		"a file":              {Options{Origin: datadir.Origin{Kind: datadir.FromBackup, Index: 5}}, nil, "6"},
 		"a migration":         {Options{Cluster: 50, Origin: datadir.Origin{Kind: datadir.Migrated}}, nil, "56"},
 		"a recovery": {
-			Options{Former: []uint64{50}, Origin: datadir.Origin{Kind: datadir.Recovered}}, nil, "5",
+			Options{PreviousIDs: []uint64{50}, Origin: datadir.Origin{Kind: datadir.Recovered}}, nil, "5",
 		},
-		"a forced start": {Options{Former: []uint64{30}}, nil, "1234"},
+		"a forced start": {Options{PreviousIDs: []uint64{30}}, nil, "1234"},
 	} {
 		var reverted []candidate
 		for _, i := range test.reverted {
-			reverted = append(reverted, candidate{history: all[i]})
+			reverted = append(reverted, candidate{backupHistory: all[i]})
 		}
 		l := &locator{shared: &shared{options: test.Options}, owner: &owner{addresses: []string{hexID(6)}}}
 		if got := strings.ReplaceAll(strings.Join(l.predecessors(all, reverted), ""), "0", ""); got != test.want {

@@ -60,7 +60,7 @@ func rangesBefore(history string, oldest Point) []nameRange {
 }
 
 // keptFulls returns the full backups that stay, and whether anything is to be deleted.
-func (a *auditor) keptFulls(h *history) (kept []object, isDue bool) {
+func (a *auditor) keptFulls(h *backupHistory) (kept []object, isDue bool) {
 	all := h.listedFulls()
 	schedule := a.schedule()
 	kept = planPrune(all, schedule.Retention, schedule.PruneInterval, a.timeline.Now())
@@ -73,7 +73,7 @@ func (a *auditor) keptFulls(h *history) (kept []object, isDue bool) {
 }
 
 // prune deletes what no restore within the retention needs. It never touches another history.
-func (a *auditor) prune(ctx context.Context, h *history) error {
+func (a *auditor) prune(ctx context.Context, h *backupHistory) error {
 	if _, isDue := a.keptFulls(h); !isDue {
 		return nil
 	}

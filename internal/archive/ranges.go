@@ -30,7 +30,7 @@ func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
 		return nil, unusable
 	}
 	all := c.intact()
-	slices.SortStableFunc(all, func(a, b *history) int { return a.newest().Started.Compare(b.newest().Started) })
+	slices.SortStableFunc(all, func(a, b *backupHistory) int { return a.newest().Started.Compare(b.newest().Started) })
 	for _, h := range all {
 		more, err := a.rangesOf(ctx, h, h == current)
 		if err != nil && !c.maySkip(h.id, err) {
@@ -46,7 +46,7 @@ func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
 }
 
 // dropIncomplete removes from h the full backups that are missing a part.
-func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
+func (a *Archive) dropIncomplete(ctx context.Context, h *backupHistory) error {
 	listed, err := a.list(ctx, dataDir(h.id), "")
 	h.fulls = slices.DeleteFunc(h.fulls, func(full object) bool {
 		for _, name := range full.partNames() {
@@ -67,7 +67,7 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 // loadLogWithoutFailedUploads lists the segments after the oldest full backup. What a failed upload has left is at the
 // end of the log, which contiguousEnd checks, unless the uploader has continued beyond it: from a full backup that had
 // overtaken the log, or after a gap.
-func (a *Archive) loadLogWithoutFailedUploads(ctx context.Context, h *history) error {
+func (a *Archive) loadLogWithoutFailedUploads(ctx context.Context, h *backupHistory) error {
 	oldest := &h.fulls[0]
 	if err := a.loadLog(ctx, h, oldest); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (a *Archive) loadLogWithoutFailedUploads(ctx context.Context, h *history) e
 	return nil
 }
 
-func (a *Archive) rangesOf(ctx context.Context, h *history, current bool) (ranges []Range, _ error) {
+func (a *Archive) rangesOf(ctx context.Context, h *backupHistory, current bool) (ranges []Range, _ error) {
 	if err := a.loadLogWithoutFailedUploads(ctx, h); err != nil {
 		return nil, err
 	}

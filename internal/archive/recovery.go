@@ -54,7 +54,7 @@ func (a *Archive) Compare(ctx context.Context, s Survivor) (Comparison, error) {
 	result.Loss = decideLoss(s.Origin, []uint64{s.Cluster}, h.id, result.Cluster, head.Last)
 	writer := lineage.OfCluster(result.Cluster, head.Incarnations)
 	result.IsOwn = !lineage.Compare(lineage.OfCluster(s.Cluster, s.Incarnations), writer).IsOtherCluster()
-	result.HasOtherBranch = slices.ContainsFunc(c.intact(), func(other *history) bool {
+	result.HasOtherBranch = slices.ContainsFunc(c.intact(), func(other *backupHistory) bool {
 		return other != h && other.newest().Cluster == result.Cluster
 	})
 	ranges, err := a.rangesOf(ctx, h, true)
@@ -102,7 +102,7 @@ func (a *Archive) IsUploading(ctx context.Context, wait func() bool) (bool, erro
 }
 
 // readCurrent returns the current history, with the names of its last objects.
-func (a *Archive) readCurrent(ctx context.Context) (catalog, *history, error) {
+func (a *Archive) readCurrent(ctx context.Context) (catalog, *backupHistory, error) {
 	c, err := a.read(ctx, "")
 	if err != nil {
 		return c, nil, err

@@ -88,13 +88,13 @@ func (r *replay) restoreBase(ctx context.Context) error {
 		}
 		first = cmp.Or(first, err)
 		var failed error
-		if r.base, failed = r.fullBefore(ctx, r.history, r.base); failed != nil || r.base < 0 {
+		if r.base, failed = r.fullBefore(ctx, r.backupHistory, r.base); failed != nil || r.base < 0 {
 			return cmp.Or(failed, err)
 		}
-		if err := r.loadLog(ctx, r.history, &r.fulls[r.base]); err != nil {
+		if err := r.loadLog(ctx, r.backupHistory, &r.fulls[r.base]); err != nil {
 			return err
 		}
-		end, failed := r.contiguousEnd(ctx, r.history, &r.fulls[r.base])
+		end, failed := r.contiguousEnd(ctx, r.backupHistory, &r.fulls[r.base])
 		if failed != nil && !isUnreadableObject(failed) {
 			return failed
 		}

@@ -62,7 +62,7 @@ func (c *catalog) endsForClaim(ctx context.Context) map[string]Point {
 
 // endOf returns the end of a history or, if that is unreadable, an upper bound.
 func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
-	h, reached := cmp.Or(c.find(id), &history{id: id}), c.records.reached(id)
+	h, reached := cmp.Or(c.find(id), &backupHistory{id: id}), c.records.reached(id)
 	if c.endsAsClaimed(ctx, h) {
 		return c.claim.Ends[id], nil
 	}
@@ -98,7 +98,7 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 }
 
 // endsAsClaimed reports whether the claim has the end of a retired history. Then none of its objects is needed.
-func (c *catalog) endsAsClaimed(ctx context.Context, h *history) bool {
+func (c *catalog) endsAsClaimed(ctx context.Context, h *backupHistory) bool {
 	end := c.claim.Ends[h.id]
 	named := max(h.lastFull, raft.Index(c.records.reached(h.id).number))
 	if !c.isRetired(h.id) || end.Revision == 0 || named > end.Index {

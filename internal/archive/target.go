@@ -43,16 +43,16 @@ func (t Target) isAfter(p Point) bool {
 
 // plan describes the full backup and the part of the log that restore a target.
 type plan struct {
-	*history
+	*backupHistory
 	base     int        // position in fulls
 	last     raft.Index // the replay ends here
 	revision int64      // or at this revision, if it is not zero
 }
 
 func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
-	p.history, err = c.pick(ctx, t.History)
+	p.backupHistory, err = c.pick(ctx, t.History)
 	if err == nil {
-		err = c.loadBase(ctx, p.history, t)
+		err = c.loadBase(ctx, p.backupHistory, t)
 	}
 	if err != nil {
 		return p, err
@@ -72,14 +72,14 @@ func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 	}
 	//mutant:false archive-lost-end-ignored
 	if t.isNewest() && uint64(p.last) < c.records.reached(p.id).number {
-		end, err := c.contiguousEnd(ctx, p.history, &p.fulls[p.base])
+		end, err := c.contiguousEnd(ctx, p.backupHistory, &p.fulls[p.base])
 		return p, cmp.Or(err, p.gapAfter(end.Last.Point))
 	}
 	return p, nil
 }
 
 // loadBase reads the manifests that baseFor needs.
-func (a *Archive) loadBase(ctx context.Context, h *history, t Target) error {
+func (a *Archive) loadBase(ctx context.Context, h *backupHistory, t Target) error {
 	byTime := func(a, b object) int { return a.Last.Time.Compare(b.Last.Time) }
 	if !t.Time.IsZero() && !slices.IsSortedFunc(h.listedFulls(), byTime) {
 		return a.loadManifests(ctx, h)
@@ -88,7 +88,7 @@ func (a *Archive) loadBase(ctx context.Context, h *history, t Target) error {
 }
 
 // baseFor returns the last full backup that is not after the target, or -1.
-func (h *history) baseFor(t Target) int {
+func (h *backupHistory) baseFor(t Target) int {
 	base := -1
 	for i, full := range h.fulls {
 		// Otherwise one backup with a clock in the far past would be the base for all earlier times. A small
@@ -104,11 +104,11 @@ func (h *history) baseFor(t Target) int {
 // resolve sets p.last, or rejects a target that the log after the base does not reach.
 func (a *Archive) resolve(ctx context.Context, p *plan, t Target) (err error) {
 	full := &p.fulls[p.base]
-	if err := a.loadLog(ctx, p.history, full); err != nil {
+	if err := a.loadLog(ctx, p.backupHistory, full); err != nil {
 		return err
 	}
 	named := p.lastIndex()
-	end, unreadable := a.contiguousEnd(ctx, p.history, full)
+	end, unreadable := a.contiguousEnd(ctx, p.backupHistory, full)
 	if unreadable != nil && (t.isNewest() || !isUnreadableObject(unreadable) || t.isAfter(end.Last.Point)) {
 		return unreadable
 	}
@@ -123,7 +123,7 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) (err error) {
 	case t.Revision != 0 && t.Revision == full.Last.Revision:
 		p.last = full.Last.Index
 	case !t.Time.IsZero():
-		p.last, err = a.indexAt(ctx, p.history, full, t.Time)
+		p.last, err = a.indexAt(ctx, p.backupHistory, full, t.Time)
 		if err == nil {
 			err = a.checkTimed(ctx, p, t.Time)
 		}
@@ -161,7 +161,7 @@ func (a *Archive) checkTimed(ctx context.Context, p *plan, at time.Time) error {
 		ErrNotArchived, ErrTimeUnknown, o.After, o.Last)
 }
 
-func (h *history) gapAfter(end Point) error {
+func (h *backupHistory) gapAfter(end Point) error {
 	err := fmt.Errorf("%w: history %s has a gap, where objects are missing or corrupt; the last restorable moment "+
 		"before it is %v", ErrNotArchived, h.id, end)
 	if i := slices.IndexFunc(h.fulls, func(o object) bool { return o.Last.Index > end.Index }); i >= 0 {
@@ -171,7 +171,7 @@ func (h *history) gapAfter(end Point) error {
 }
 
 // indexAt returns the last index after a full backup that was applied by the time at.
-func (a *Archive) indexAt(ctx context.Context, h *history, full *object, at time.Time) (raft.Index, error) {
+func (a *Archive) indexAt(ctx context.Context, h *backupHistory, full *object, at time.Time) (raft.Index, error) {
 	linked, _ := chain(h.segments, full.Last.Index)
 	earliest := full.Last.Time.Add(-overlapMax).UnixMicro()
 	for i, name := range slices.Backward(linked) {

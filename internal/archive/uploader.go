@@ -11,11 +11,11 @@ import (
 
 // Options are the settings of an Uploader. balsa.Archive has the meaning and the defaults of the durations.
 type Options struct {
-	Cluster   uint64
-	Member    raft.NodeID
-	Advertise string   // the member's own address, if it is set
-	Former    []uint64 // previous cluster IDs, from before a restore or a recovery
-	Origin    datadir.Origin
+	Cluster     uint64
+	Member      raft.NodeID
+	Advertise   string   // the member's own address, if it is set
+	PreviousIDs []uint64 // previous cluster IDs, from before a restore or a recovery
+	Origin      datadir.Origin
 	// Restore is datadir.Facts.Restore. Incarnation is that of this member's directory, and is needed with it.
 	Restore     datadir.Origin
 	Incarnation uint64

@@ -48,7 +48,7 @@ func (s *shared) markBackup() {
 // checkVanished is for a catalog in which this member has found no history of its cluster.
 func (l *locator) checkVanished(ctx context.Context, cat *catalog, term raft.Term) error {
 	self := lineage.OfCluster(l.options.Cluster, nil)
-	mayBeOwn := func(h *history) bool {
+	mayBeOwn := func(h *backupHistory) bool {
 		if len(h.fulls) == 0 { // the store is there, and a full backup repairs it
 			return !cat.isRetired(h.id)
 		}

@@ -166,10 +166,10 @@ func TestOnlyAnotherClustersHistory(t *testing.T) {
 // TestWhatIsATraceOfTheArchive: the marker is set, and the member of cluster 8 has found no history of its own. An
 // archive with a trace has not vanished, and a full backup repairs it.
 func TestWhatIsATraceOfTheArchive(t *testing.T) {
-	of := func(cluster uint64) []*history {
-		return []*history{{id: "a", fulls: []object{{header: header{Cluster: cluster}}}}}
+	of := func(cluster uint64) []*backupHistory {
+		return []*backupHistory{{id: "a", fulls: []object{{header: header{Cluster: cluster}}}}}
 	}
-	withoutManifest, retired := []*history{{id: "a"}}, header{Others: []claimEntry{{History: "a"}}}
+	withoutManifest, retired := []*backupHistory{{id: "a"}}, header{Others: []claimEntry{{History: "a"}}}
 	for name, test := range map[string]struct {
 		catalog              catalog
 		isRequested          bool

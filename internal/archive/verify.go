@@ -36,7 +36,7 @@ func (a *Archive) Verify(ctx context.Context, progress func(objects int)) (objec
 	return objects, errors.Join(problems...)
 }
 
-func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) error {
+func (a *Archive) verifyHistory(ctx context.Context, h *backupHistory, count func()) error {
 	if err := a.loadLog(ctx, h, &h.fulls[0]); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) e
 }
 
 // checkGap returns an error if segments between two full backups were deleted.
-func (a *Archive) checkGap(ctx context.Context, h *history, full, next *object) error {
+func (a *Archive) checkGap(ctx context.Context, h *backupHistory, full, next *object) error {
 	_, end := chain(h.segments, full.Last.Index)
 	// Without a later segment, the log upload may not have caught up with the full backup yet.
 	lost := next.Archived > end || slices.ContainsFunc(h.segments, func(s segmentName) bool { return s.first > end })

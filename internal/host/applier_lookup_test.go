@@ -186,7 +186,7 @@ func (m *member) markForked(peer raft.NodeID) {
 			prints[i].Sum ^= 1
 		}
 	}
-	if m.host.Stamps().Compare(peer, prints); !m.group.onShard().history.IsForkedFrom(peer) {
+	if m.host.Stamps().Compare(peer, prints); !m.group.onShard().reverts.IsForkedFrom(peer) {
 		m.c.t.Fatalf("n%d has not forked: this proves nothing", peer)
 	}
 }

@@ -145,7 +145,7 @@ func TestLostStateComesFromAnyLeader(t *testing.T) {
 		lost.start()
 		c.pass(1500)
 		c.expectNumbered(150)
-		if lost.durable.restoredAt != leader.group.Executed() {
+		if lost.durable.restoredAt != leader.group.AppliedIndex() {
 			t.Errorf("the state machine was restored at index %d", lost.durable.restoredAt)
 		}
 	}

@@ -93,8 +93,8 @@ func (g *applierGroup) endApplied(err error) (completed int) {
 	g.shared.mu.Lock()
 	for i := range g.entries {
 		e := &g.entries[i]
-		if e.Answer != nil && err == nil {
-			g.sessions.Store((*session.Response)(e.Answer))
+		if e.Response != nil && err == nil {
+			g.sessions.Store((*session.Response)(e.Response))
 		}
 		if e.Proposal != nil && !g.shared.setOutcome(e.Proposal, e.Index, cmp.Or(err, e.skippedError(g.resumeIndex))) {
 			e.Proposal = nil // its caller has stopped waiting

@@ -38,7 +38,7 @@ func (g *applierGroup) prepareSession(e *raft.Entry) error {
 	case verdict == session.Apply:
 		g.results.isUnsaved = true
 		g.entries = append(g.entries, Entry{
-			Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Answer: (*Answer)(a),
+			Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Response: (*Response)(a),
 		})
 	case verdict == session.Duplicate: // perhaps in this batch, so the response is read after it
 		g.settle(p, a.Index(), a, nil)

@@ -165,5 +165,5 @@ func (g *applierGroup) canSendNewest() bool {
 		return false
 	}
 	defer file.Close()
-	return !file.Former()
+	return !file.HasPreviousID()
 }

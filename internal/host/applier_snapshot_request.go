@@ -9,7 +9,7 @@ import (
 )
 
 // handleRequest has the snapshotter write the snapshot that a caller has requested.
-func (g *applierGroup) handleRequest(t *Taking) {
+func (g *applierGroup) handleRequest(t *SnapshotRequest) {
 	newest, _, _ := g.host.snapshots.Latest(g.id)
 	switch {
 	case !t.isCopy && !t.streams && newest.Index >= t.minIndex:
@@ -42,7 +42,7 @@ func (g *applierGroup) handleRequest(t *Taking) {
 }
 
 // pinCopy has the snapshotter write a copy of the current state, at index m.Index.
-func (g *applierGroup) pinCopy(t *Taking, m snapshot.Meta) {
+func (g *applierGroup) pinCopy(t *SnapshotRequest, m snapshot.Meta) {
 	write, err := g.machine.Snapshot()
 	if err != nil {
 		t.settle(m, nil, err)
@@ -56,7 +56,7 @@ func (g *applierGroup) pinCopy(t *Taking, m snapshot.Meta) {
 }
 
 // pinStream pins the state at m for a caller that writes it on its own goroutine.
-func (g *applierGroup) pinStream(t *Taking, m snapshot.Meta) {
+func (g *applierGroup) pinStream(t *SnapshotRequest, m snapshot.Meta) {
 	write, concurrent, err := g.features.SnapshotForArchive()
 	if err != nil {
 		t.settle(m, nil, err)

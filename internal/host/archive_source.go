@@ -77,7 +77,7 @@ func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Ent
 }
 
 func (s archiveSource) Fingerprints() (own []lineage.Fingerprint) {
-	for _, f := range s.group.host.history.Fingerprints() {
+	for _, f := range s.group.host.reverts.Fingerprints() {
 		if f.Group == s.group.id {
 			f.Group = 0
 			own = append(own, f)
@@ -97,7 +97,8 @@ func (archiveSource) Command(e raft.Entry) (command []byte, ok bool) {
 }
 
 func (s archiveSource) Pin(ctx context.Context) (archive.Pinned, error) {
-	t := &Taking{future: newFuture(), group: s.group, minIndex: max(s.group.timeline.Last().Index, 1), streams: true}
+	minIndex := max(s.group.timeline.Last().Index, 1)
+	t := &SnapshotRequest{future: newFuture(), group: s.group, minIndex: minIndex, streams: true}
 	s.group.wait(t)
 	defer t.Close()
 	if err := s.wait(ctx, t.Done()); err != nil {

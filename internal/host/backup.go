@@ -84,7 +84,7 @@ func (b *Backup) decode(fields []byte) error {
 	return d.Err
 }
 
-// Write writes a backup with the state and the sessions that Taking.Read returns. It sets b.Bytes.
+// Write writes a backup with the state and the sessions that SnapshotRequest.Read returns. It sets b.Bytes.
 func (b *Backup) Write(w io.Writer, state io.Reader) error {
 	sum := sha256.New()
 	all := io.MultiWriter(w, sum)
@@ -213,7 +213,7 @@ func (r *BackupReader) truncated(err error) error {
 }
 
 // Backup returns the backup header for a Copy. Call it after Done.
-func (t *Taking) Backup(machine string, at time.Time) (Backup, error) {
+func (t *SnapshotRequest) Backup(machine string, at time.Time) (Backup, error) {
 	id := t.group.host.Identity()
 	members, err := raft.DecodeConfiguration(t.meta.Configuration)
 	return Backup{

@@ -11,22 +11,22 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Restore makes dir the data directory of a member that bootstraps from a backup: see Begin. An invalid header is
+// Restore makes dir the data directory of a member that bootstraps from a backup: see Bootstrap. An invalid header is
 // an error before anything is changed. An invalid body leaves a directory in which no member can start.
 //
-// Restore takes the state and its log position from the backup. Set the other fields of begins as for Begin.
-func Restore(fsys vfs.FS, dir string, begins Beginning, from io.Reader) (Backup, Identity, error) {
+// Restore takes the state and its log position from the backup. Set the other fields of begins as for Bootstrap.
+func Restore(fsys vfs.FS, dir string, bootstrap BootstrapData, from io.Reader) (Backup, Identity, error) {
 	r, err := ReadBackup(from)
 	if err != nil {
 		return Backup{}, Identity{}, err
 	}
-	startFrom(&begins, r.Backup, r)
-	id, err := Begin(fsys, dir, begins)
+	startFrom(&bootstrap, r.Backup, r)
+	id, err := Bootstrap(fsys, dir, bootstrap)
 	return r.Backup, id, err
 }
 
 // startFrom takes the state and its index from a backup.
-func startFrom(b *Beginning, backup Backup, state io.Reader) {
+func startFrom(b *BootstrapData, backup Backup, state io.Reader) {
 	b.Index, b.Term, b.WithSessions = restoredIndex(b, backup.Index), backup.Term, true
 	b.State = func(w io.Writer) error {
 		_, err := io.Copy(w, state)
@@ -50,7 +50,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 		return Backup{}, errorf("%w: group %d", ErrGroupExists, datadir.PublicID(id))
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.Identity().Incarnation}
-	initial := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
+	initial := BootstrapData{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
 	startFrom(&initial, r.Backup, &directory.InterruptibleReader{From: r, Interrupted: h.registry.err})
 	initial.Check = func(written io.Reader) error {
 		_, err := io.Copy(io.Discard, &directory.InterruptibleReader{From: written, Interrupted: h.registry.err})
@@ -77,7 +77,7 @@ const indexJumpMax = 1 << 37
 // the old one cannot have reached: half of indexJumpMax is a week at 100,000 entries per second. For the same reason,
 // two clusters restored from one backup should start at different indexes. The members of one cluster must agree, so
 // the offset is derived from the cluster ID.
-func restoredIndex(b *Beginning, i raft.Index) raft.Index {
+func restoredIndex(b *BootstrapData, i raft.Index) raft.Index {
 	seed := b.ClusterID
 	if len(b.Members.Members) == 1 {
 		seed = b.Rand.Uint64()

@@ -24,7 +24,7 @@ import (
 // backup returns a backup of the member's state.
 func (m *member) backup() []byte {
 	m.c.t.Helper()
-	t := m.copy(m.group.Executed())
+	t := m.copy(m.group.AppliedIndex())
 	m.c.pass(2)
 	if !isClosed(t.Done()) || t.Err() != nil {
 		m.c.t.Fatalf("no copy: %v", t.Err())
@@ -162,7 +162,7 @@ func TestRestoredFromOtherBackups(t *testing.T) {
 			t.Fatal(err)
 		}
 		alone.start()
-		seen[id.ClusterID], indexes[alone.group.Executed()] = true, true
+		seen[id.ClusterID], indexes[alone.group.AppliedIndex()] = true, true
 	}
 	if len(seen) != 2 || len(indexes) != 2 {
 		t.Errorf("the clusters %v start after %v", seen, indexes)

@@ -14,9 +14,9 @@ import (
 // configuration, it bootstraps the cluster again, under the same ID. Both logs have entries of term 1, and Raft assumes
 // that entries with the same index and term are equal. So the two must never communicate (ADR 49).
 
-// BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
-// since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
-func (h *Host) BeganAlone(initial raft.Configuration) (bool, error) {
+// BootstrappedAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not
+// called since. Call it before the first Join, with the initial configuration. It fails after BootstrappedTwice.
+func (h *Host) BootstrappedAlone(initial raft.Configuration) (bool, error) {
 	if len(h.previousIDs) > 0 {
 		return false, nil // restored or forced into a new cluster, so its cluster ID is unique
 	}
@@ -44,9 +44,9 @@ func (h *Host) NotAlone() error {
 	return datadir.AloneFile.Remove(h.config.FS, h.config.Dir)
 }
 
-// BegunTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the other
-// cluster with the same ID.
-func (h *Host) BegunTwice(witness raft.NodeID) {
+// BootstrappedTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the
+// other cluster with the same ID.
+func (h *Host) BootstrappedTwice(witness raft.NodeID) {
 	if !h.halt("stopped this member permanently", datadir.BootstrappedTwiceError(h.config.Dir, witness)) {
 		return
 	}

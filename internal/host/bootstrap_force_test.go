@@ -78,7 +78,7 @@ func TestNewCluster(t *testing.T) {
 	m.awaitLeadership()
 	c.expectApplied("a", "b", "c", "nobody knows")
 	expect(t, "cluster", m.host.Identity().ClusterID, newID)
-	expect(t, "previous cluster IDs", fmt.Sprint(m.host.Former()), "[7]")
+	expect(t, "previous cluster IDs", fmt.Sprint(m.host.PreviousIDs()), "[7]")
 	expect(t, "members", m.group.Configuration().String(), "(3)")
 
 	c.raft.Configuration = raft.Configuration{} // a joining member learns it from the leader
@@ -200,7 +200,7 @@ func TestNewClusterRejects(t *testing.T) {
 		{"checksum mismatch", func(m *member) { flipBoth(m.fs, "identity", 20) }},
 		{"log corrupt", func(m *member) { m.fs.Flip("data/wal/wal-0000000000000001", 4096+50, 1) }},
 		{"which is the limit", func(m *member) {
-			o := datadir.Manifest{Identity: m.manifest().Identity, Former: make([]uint64, datadir.FormerMax)}
+			o := datadir.Manifest{Identity: m.manifest().Identity, PreviousIDs: make([]uint64, datadir.PreviousIDsMax)}
 			if err := o.Write(m.fs, "data"); err != nil {
 				t.Fatal(err)
 			}

@@ -14,7 +14,7 @@ func TestInitialMembersAreStored(t *testing.T) {
 	m.start()
 	initialMembers := func(given raft.Configuration) string {
 		t.Helper()
-		got, err := m.host.Founders(given)
+		got, err := m.host.InitialMembers(given)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -26,16 +26,16 @@ func TestInitialMembersAreStored(t *testing.T) {
 	m.start()
 	expect(t, "after a restart", initialMembers(raft.Configuration{}), "(1 2 3)")
 
-	b := datadir.FoundersFile.Encode(raft.AppendConfiguration(nil, raft.NewConfiguration(1, 2, 3)))
+	b := datadir.InitialMembersFile.Encode(raft.AppendConfiguration(nil, raft.NewConfiguration(1, 2, 3)))
 	for i := range b {
 		corrupt := append([]byte(nil), b...)
 		corrupt[i] ^= 1
-		if _, err := datadir.DecodeFounders(corrupt); err == nil {
+		if _, err := datadir.DecodeInitialMembers(corrupt); err == nil {
 			t.Errorf("corruption at byte %d is not detected", i)
 		}
 	}
 	for n := range b {
-		if _, err := datadir.DecodeFounders(b[:n]); err == nil {
+		if _, err := datadir.DecodeInitialMembers(b[:n]); err == nil {
 			t.Errorf("a file of %d bytes is taken", n)
 		}
 	}

@@ -27,8 +27,8 @@ func newUnbootstrapped(t *testing.T, n int) *cluster {
 const firstState = "a\nb\nc"
 
 // bootstrapData returns the member's initial state.
-func (m *member) bootstrapData() Beginning {
-	return Beginning{
+func (m *member) bootstrapData() BootstrapData {
+	return BootstrapData{
 		Group: testGroup, ID: m.id, ClusterID: m.cluster, Members: m.c.raft.Configuration,
 		State: func(w io.Writer) error { _, err := io.WriteString(w, firstState); return err },
 		Rand:  rand.New(rand.NewPCG(uint64(m.id), 99)),
@@ -37,7 +37,7 @@ func (m *member) bootstrapData() Beginning {
 
 func (m *member) bootstrap() Identity {
 	m.c.t.Helper()
-	id, err := Begin(m.fs, "data", m.bootstrapData())
+	id, err := Bootstrap(m.fs, "data", m.bootstrapData())
 	if err != nil {
 		m.c.t.Fatalf("n%d fails to bootstrap: %v", m.id, err)
 	}
@@ -79,28 +79,28 @@ func TestBootstrapDataDistinguishesClusters(t *testing.T) {
 	all := map[uint64]string{m.cluster: "an empty directory"}
 	for _, test := range []struct {
 		name   string
-		change func(b *Beginning)
+		change func(b *BootstrapData)
 	}{
-		{"the first", func(*Beginning) {}},
-		{"another state", func(b *Beginning) {
+		{"the first", func(*BootstrapData) {}},
+		{"another state", func(b *BootstrapData) {
 			b.State = func(w io.Writer) error { _, err := io.WriteString(w, "a\nb\nd"); return err }
 		}},
-		{"no state", func(b *Beginning) { b.State = func(io.Writer) error { return nil } }},
-		{"another entry", func(b *Beginning) { b.Index = 2 }},
-		{"another term", func(b *Beginning) { b.Term = 2 }},
-		{"another cluster", func(b *Beginning) { b.ClusterID++ }},
-		{"other members", func(b *Beginning) { b.Members = raft.NewConfiguration(1, 2) }},
-		{"another address", func(b *Beginning) {
+		{"no state", func(b *BootstrapData) { b.State = func(io.Writer) error { return nil } }},
+		{"another entry", func(b *BootstrapData) { b.Index = 2 }},
+		{"another term", func(b *BootstrapData) { b.Term = 2 }},
+		{"another cluster", func(b *BootstrapData) { b.ClusterID++ }},
+		{"other members", func(b *BootstrapData) { b.Members = raft.NewConfiguration(1, 2) }},
+		{"another address", func(b *BootstrapData) {
 			b.Members.Members = slices.Clone(b.Members.Members)
 			b.Members.Members[1].Address = "10.0.0.2:2380"
 		}},
-		{"alone", func(b *Beginning) { b.Members = raft.NewConfiguration(1) }},
-		{"alone again", func(b *Beginning) { b.Members = raft.NewConfiguration(1) }},
+		{"alone", func(b *BootstrapData) { b.Members = raft.NewConfiguration(1) }},
+		{"alone again", func(b *BootstrapData) { b.Members = raft.NewConfiguration(1) }},
 	} {
 		b := m.bootstrapData()
 		b.Rand = rand.New(rand.NewPCG(uint64(len(all)), 0))
 		test.change(&b)
-		id, err := Begin(memfs.New(), "data", b)
+		id, err := Bootstrap(memfs.New(), "data", b)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,13 +163,13 @@ func TestBootstrapRejects(t *testing.T) {
 	no := errors.New("it is not what it was")
 	for _, test := range []struct {
 		want   string
-		change func(m *member, b *Beginning)
+		change func(m *member, b *BootstrapData)
 	}{
-		{"is the data directory of member 1 of cluster 7", func(m *member, _ *Beginning) { m.start(); m.close() }},
-		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.bootstrap() }},
-		{`contains "wal"`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal"); m.fs.Create("data/wal/a") }},
-		{"in use", func(m *member, _ *Beginning) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
-		{"checksum mismatch", func(m *member, _ *Beginning) { m.bootstrap(); flipBoth(m.fs, "identity", 20) }},
+		{"is the data directory of member 1 of cluster 7", func(m *member, _ *BootstrapData) { m.start(); m.close() }},
+		{"is the data directory of member 1 of cluster", func(m *member, _ *BootstrapData) { m.bootstrap() }},
+		{`contains "wal"`, func(m *member, _ *BootstrapData) { m.fs.MkdirAll("data/wal"); m.fs.Create("data/wal/a") }},
+		{"in use", func(m *member, _ *BootstrapData) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
+		{"checksum mismatch", func(m *member, _ *BootstrapData) { m.bootstrap(); flipBoth(m.fs, "identity", 20) }},
 	} {
 		c := newUnbootstrapped(t, 1)
 		m := c.member(1)
@@ -177,7 +177,7 @@ func TestBootstrapRejects(t *testing.T) {
 		test.change(m, &b)
 		calls, before := 0, m.fs.String()
 		b.State = func(w io.Writer) error { calls++; _, err := w.Write([]byte("x")); return err }
-		if _, err := Begin(m.fs, "data", b); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := Bootstrap(m.fs, "data", b); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want %s", err, test.want)
 		}
 		expect(t, test.want+": calls of State", calls, 1)
@@ -192,7 +192,7 @@ func TestBootstrapRejects(t *testing.T) {
 		expect(t, "what is checked", string(state), firstState)
 		return errors.Join(err, no)
 	}
-	if _, err := Begin(m.fs, "data", b); !errors.Is(err, no) {
+	if _, err := Bootstrap(m.fs, "data", b); !errors.Is(err, no) {
 		t.Errorf("the check fails, and Begin returns %v", err)
 	}
 	m.expectRejected("after a check that failed")
@@ -212,8 +212,8 @@ func (m *member) expectRejected(what string) {
 	}
 }
 
-// checkBootstrapped checks a directory in which Begin was interrupted, or has failed: it is empty, or no member starts
-// from it, or it has the whole state. In every case Begin can be retried.
+// checkBootstrapped checks a directory in which Bootstrap was interrupted, or has failed: it is empty, or no member
+// starts from it, or it has the whole state. In every case Bootstrap can be retried.
 func (m *member) checkBootstrapped(what string, finished bool) {
 	m.c.t.Helper()
 	disk := m.fs
@@ -254,7 +254,7 @@ func TestBootstrapFailsAnywhere(t *testing.T) {
 		b := m.bootstrapData()
 		write := b.State
 		b.State = func(w io.Writer) error { calls++; return write(w) }
-		_, err := Begin(m.fs, "data", b)
+		_, err := Bootstrap(m.fs, "data", b)
 		m.fs.SetHook(nil)
 		if fired = fault.Fired(); fired != (err != nil) {
 			t.Fatalf("operation %d fails: %v, and Begin returns %v", n, fired, err)
@@ -265,7 +265,7 @@ func TestBootstrapFailsAnywhere(t *testing.T) {
 		m.fs = memfs.New()
 		kill := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
 		m.fs.SetHook(kill.Hook)
-		_, err = Begin(m.fs, "data", m.bootstrapData())
+		_, err = Bootstrap(m.fs, "data", m.bootstrapData())
 		m.fs.SetHook(nil)
 		m.checkBootstrapped(fmt.Sprintf("killed at operation %d", n), err == nil)
 		killed := m.fs
@@ -334,8 +334,8 @@ func TestBootstrapDurableMachine(t *testing.T) {
 	c.raft.Configuration.Members[0].Incarnation = 0 // not known yet
 	m := c.member(1)
 	b := m.bootstrapData()
-	b.State, b.Index, b.Term = write, from.group.Executed(), from.term()
-	if _, err := Begin(m.fs, "data", b); err != nil {
+	b.State, b.Index, b.Term = write, from.group.AppliedIndex(), from.term()
+	if _, err := Bootstrap(m.fs, "data", b); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

@@ -34,9 +34,9 @@ type Config struct {
 
 	Tick           time.Duration // one unit of the core's time; 10 ms by default
 	Promise, Lease time.Duration // as in raft.Config; zero by default, which disables leases
-	// Sleep is the idle time after which a group quiesces: it uses no messages and no CPU until it gets input. Groups
-	// quiesce only among hosts that all have this set. Zero, the default, disables quiescence.
-	Sleep time.Duration
+	// QuiesceAfter is the idle time after which a group quiesces: it uses no messages and no CPU until it gets input.
+	// Groups quiesce only among hosts that all have this set. Zero, the default, disables quiescence.
+	QuiesceAfter time.Duration
 	// Addresses override the members' addresses in the configuration; none by default.
 	Addresses       map[raft.NodeID]string
 	CommandBytesMax int // DefaultCommandBytesMax by default
@@ -44,10 +44,10 @@ type Config struct {
 	// SharedBytesMax bounds the pending proposals of all groups together, and likewise the uncommitted entries of all
 	// leaders on this host. By default only the per-group bounds apply.
 	SharedBytesMax int
-	// KeepFounders stores each group's initial members, which makes Join durable: the group is in Stored from then on,
-	// and can be joined again without them. The lower 48 bits of the group IDs must be unique and nonzero. Of the IDs
-	// that start with 0xffff only the largest is allowed, and its initial members are not stored.
-	KeepFounders bool
+	// KeepInitialMembers stores each group's initial members, which makes Join durable: the group is in Stored from
+	// then on, and can be joined again without them. The lower 48 bits of the group IDs must be unique and nonzero. Of
+	// the IDs that start with 0xffff only the largest is allowed, and its initial members are not stored.
+	KeepInitialMembers bool
 	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
 	ScrubInterval time.Duration
 	// AutoReplace keeps a member with an empty log running if a peer knows it with another data directory: Replacing

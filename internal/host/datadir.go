@@ -16,10 +16,10 @@ func ReadIdentity(fsys vfs.FS, dir string) (Identity, error) {
 	return Identity(m.Identity), err
 }
 
-// ReadFormer returns the previous cluster IDs of the data directory dir, oldest first.
-func ReadFormer(fsys vfs.FS, dir string) ([]uint64, error) {
+// ReadPreviousIDs returns the previous cluster IDs of the data directory dir, oldest first.
+func ReadPreviousIDs(fsys vfs.FS, dir string) ([]uint64, error) {
 	m, err := findManifest(fsys, dir)
-	return m.Former, err
+	return m.PreviousIDs, err
 }
 
 func findManifest(fsys vfs.FS, dir string) (datadir.Manifest, error) {
@@ -30,10 +30,10 @@ func findManifest(fsys vfs.FS, dir string) (datadir.Manifest, error) {
 	return datadir.ReadManifest(fsys, dir)
 }
 
-// Founders returns the cluster's initial configuration: the given one or, if that is empty, the one that the data
+// InitialMembers returns the cluster's initial configuration: the given one or, if that is empty, the one that the data
 // directory has stored, which may be empty too. The directory stores the first one that is given.
-func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
-	return datadir.Founders(h.config.FS, h.config.Dir, given)
+func (h *Host) InitialMembers(given raft.Configuration) (raft.Configuration, error) {
+	return datadir.InitialMembers(h.config.FS, h.config.Dir, given)
 }
 
 // DataDir describes the contents of a data directory.
@@ -42,7 +42,7 @@ func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
 //
 //	type DataDir struct {
 //		Identity
-//		Former []uint64    // its previous cluster IDs, oldest first
+//		PreviousIDs []uint64    // its previous cluster IDs, oldest first
 //		Groups []GroupData // ascending by ID
 //		WasForced bool
 //	}
@@ -74,7 +74,8 @@ type GroupData = directory.GroupData
 //	}
 type Identity = directory.Identity
 
-// Beginning is the initial state of a member of a new cluster. It is the same on all initial members, except for ID.
+// BootstrapData is the initial state of a member of a new cluster. It is the same on all initial members, except for
+// ID.
 //
 // Definition:
 //
@@ -91,7 +92,7 @@ type Identity = directory.Identity
 //		Rand         Rand
 //		Install      func() (soleCopy bool, err error) // optional; builds a Durable state machine's files
 //	}
-type Beginning = directory.Beginning
+type BootstrapData = directory.BootstrapData
 
 // Rand is a host's source of randomness, such as *rand.Rand of math/rand/v2. One goroutine at a time uses it.
 //
@@ -104,7 +105,7 @@ type Beginning = directory.Beginning
 type Rand = directory.Rand
 
 var (
-	// ErrDataDirNotEmpty is wrapped by the error of Begin for a directory that is not empty.
+	// ErrDataDirNotEmpty is wrapped by the error of Bootstrap for a directory that is not empty.
 	ErrDataDirNotEmpty = directory.ErrDataDirNotEmpty
 	// ErrNothingToSave is wrapped by the error of ForceNewCluster for a data directory without any entries.
 	ErrNothingToSave = directory.ErrNothingToSave
@@ -122,13 +123,13 @@ func ReadDataDirAndLog(fsys vfs.FS, dir string, visit func(*wal.Reader)) (DataDi
 	return directory.ReadDataDir(fsys, dir, visit)
 }
 
-// Begin bootstraps an empty directory for a member with an initial state.
-func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
-	return directory.Begin(fsys, dir, b)
+// Bootstrap bootstraps an empty directory for a member with an initial state.
+func Bootstrap(fsys vfs.FS, dir string, b BootstrapData) (Identity, error) {
+	return directory.Bootstrap(fsys, dir, b)
 }
 
 // Adopt prepares an empty directory for a member of a cluster that another system has run so far.
-func Adopt(fsys vfs.FS, dir string, b Beginning) error { return directory.Adopt(fsys, dir, b) }
+func Adopt(fsys vfs.FS, dir string, b BootstrapData) error { return directory.Adopt(fsys, dir, b) }
 
 // FillSnapshot gives a restored member that has never run a full snapshot, if it has only metadata.
 func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
@@ -139,9 +140,9 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 	return directory.FillSnapshot(fsys, dir, state)
 }
 
-// Succeed sets the cluster ID of a directory that Begin has just created, and records its previous cluster IDs.
-func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
-	return directory.Succeed(fsys, dir, former, cluster)
+// Succeed sets the cluster ID of a directory that Bootstrap has just created, and records its previous cluster IDs.
+func Succeed(fsys vfs.FS, dir string, previous []uint64, cluster uint64) error {
+	return directory.Succeed(fsys, dir, previous, cluster)
 }
 
 // ForceNewCluster turns the data directory dir into a single-member cluster with the given ID, if check passes.

@@ -6,6 +6,6 @@ func (h *Host) flushMetadata() {
 	if h.Err() != nil || h.stopIfDirLost() {
 		return
 	}
-	h.history.Flush()
+	h.reverts.Flush()
 	h.checkLog(h.log.SyncSummary())
 }

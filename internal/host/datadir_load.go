@@ -29,7 +29,7 @@ func LoadDataDir(
 		return f, err
 	}
 	err = directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
-		f = DataDir{Identity: Identity(o.Identity), Former: o.Former}
+		f = DataDir{Identity: Identity(o.Identity), PreviousIDs: o.PreviousIDs}
 		c, err := directory.OpenStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })
 		if err != nil {
 			return err
@@ -186,7 +186,7 @@ func (l *loader) apply(es []raft.Entry) error {
 			}
 			if s.Kind == session.KindCommand && verdict == session.Apply {
 				l.batch = append(l.batch, Entry{
-					Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(response),
+					Index: e.Index, Term: e.Term, Command: s.Command, Response: (*Response)(response),
 				})
 			}
 		default:
@@ -200,7 +200,7 @@ func (l *loader) apply(es []raft.Entry) error {
 		}
 	}
 	for i := range l.batch {
-		if a := l.batch[i].Answer; a != nil {
+		if a := l.batch[i].Response; a != nil {
 			l.sessions.Store((*session.Response)(a))
 		}
 	}

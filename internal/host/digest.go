@@ -10,8 +10,8 @@ import (
 
 // digests is the part of a group's divergence detection that the applier and the shard share: see shard_digest.go.
 type digests struct {
-	mu      sync.Mutex
-	history digest.History // written by the applier
+	mu     sync.Mutex
+	series digest.Series // written by the applier
 
 	unresolved atomic.Pointer[error] // see Status.Divergence
 }
@@ -21,7 +21,7 @@ func (d *digests) add(batch []Entry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range batch {
-		d.history.Add(batch[i].Index, batch[i].Term, digest.Digest(batch[i].Digest))
+		d.series.Add(batch[i].Index, batch[i].Term, digest.Digest(batch[i].Digest))
 	}
 }
 
@@ -29,7 +29,7 @@ func (d *digests) add(batch []Entry) {
 func (d *digests) reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.history.Reset()
+	d.series.Reset()
 }
 
 // Digest is a hash of what one entry has changed in a state machine.

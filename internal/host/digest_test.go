@@ -14,9 +14,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// historyOf returns the history of a member that has applied the entries first to last, and entry wrong differently.
-func historyOf(first, last, wrong raft.Index) *digest.History {
-	h := &digest.History{}
+// seriesOf returns the history of a member that has applied the entries first to last, and entry wrong differently.
+func seriesOf(first, last, wrong raft.Index) *digest.Series {
+	h := &digest.Series{}
 	for i := first; i <= last; i++ {
 		d := Digest{Version: 1, Sum: uint64(i)}
 		if i == wrong {
@@ -39,12 +39,12 @@ func TestDigestHistoriesOfAnyRangesAreComparable(t *testing.T) {
 		last := restart + command(1<<r.IntN(12))
 		ahead := last + command(1+int(last-restart)/7)
 		wrong := (restart + last) / 2
-		right := historyOf(first, ahead, 0)
-		common, differing := right.Compare(historyOf(restart, last, 0))
+		right := seriesOf(first, ahead, 0)
+		common, differing := right.Compare(seriesOf(restart, last, 0))
 		if len(differing) > 0 || common.After > restart+(ahead-restart)/digest.SumDensity {
 			t.Fatalf("%d..%d and %d..%d: common %v, differing %v", first, ahead, restart, last, common, differing)
 		}
-		_, differing = right.Compare(historyOf(restart, last, wrong))
+		_, differing = right.Compare(seriesOf(restart, last, wrong))
 		if len(differing) != 1 || wrong <= differing[0].After || wrong > differing[0].Last {
 			t.Fatalf("entry %d of %d..%d is wrong, found %v", wrong, restart, last, differing)
 		}
@@ -52,22 +52,22 @@ func TestDigestHistoriesOfAnyRangesAreComparable(t *testing.T) {
 }
 
 func TestDigestsOfOtherLogsAndVersionsAreNotCompared(t *testing.T) {
-	otherLog, otherVersion := historyOf(1, 4, 0), historyOf(1, 4, 0)
+	otherLog, otherVersion := seriesOf(1, 4, 0), seriesOf(1, 4, 0)
 	otherLog.Add(6, 2, digest.Digest{Version: 1, Sum: 99})
 	otherVersion.Add(6, 1, digest.Digest{Version: 2, Sum: 99})
-	for _, h := range []*digest.History{otherLog, otherVersion} {
-		if _, differing := historyOf(1, 6, 0).Compare(h); len(differing) > 0 {
+	for _, h := range []*digest.Series{otherLog, otherVersion} {
+		if _, differing := seriesOf(1, 6, 0).Compare(h); len(differing) > 0 {
 			t.Errorf("version %d: %v differ", h.Version, differing)
 		}
 	}
 }
 
 func TestDigestReportsAreBounded(t *testing.T) {
-	if n := len(historyOf(1, 1<<20, 0).Sums); n > 20*digest.SumDensity {
+	if n := len(seriesOf(1, 1<<20, 0).Sums); n > 20*digest.SumDensity {
 		t.Errorf("%d sums for 2^20 entries", n)
 	}
 	var r digest.Report
-	for i := range raft.Index(digest.HistorySumsMax + 1) {
+	for i := range raft.Index(digest.ReportSumsMax + 1) {
 		r.Sums = append(r.Sums, digest.RunningSum{Index: i})
 	}
 	if _, ok := digest.DecodeReport(r.Encode()); ok {
@@ -77,7 +77,7 @@ func TestDigestReportsAreBounded(t *testing.T) {
 
 // Other releases compare these bytes with their own sums.
 func TestDigestReportGolden(t *testing.T) {
-	r := digest.Report{Kind: digest.Response, Acked: 3, History: *historyOf(2, 3, 0)}
+	r := digest.Report{Kind: digest.Response, Acked: 3, Series: *seriesOf(2, 3, 0)}
 	const want = "01010300000000000000010000000000000001000000" +
 		"0100000000000000000001013928f7b55c5364a601018111a8e5fbdf5825"
 	if got := hex.EncodeToString(r.Encode()); got != want {
@@ -86,11 +86,11 @@ func TestDigestReportGolden(t *testing.T) {
 }
 
 func FuzzDigestReport(f *testing.F) {
-	own := historyOf(1, 100, 0)
-	f.Add((&digest.Report{History: *historyOf(90, 99, 95)}).Encode())
+	own := seriesOf(1, 100, 0)
+	f.Add((&digest.Report{Series: *seriesOf(90, 99, 95)}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, ok := digest.DecodeReport(b); ok {
-			own.Compare(&r.History)
+			own.Compare(&r.Series)
 			if again, _ := digest.DecodeReport(r.Encode()); !reflect.DeepEqual(again, r) {
 				t.Errorf("%+v became %+v", r, again)
 			}
@@ -101,30 +101,30 @@ func FuzzDigestReport(f *testing.F) {
 func TestDigestMajority(t *testing.T) {
 	type roles = []raft.Suffrage
 	const v, l = raft.Voter, raft.Learner
-	right, restarted := historyOf(1, 10, 0), historyOf(6, 10, 0)
+	right, restarted := seriesOf(1, 10, 0), seriesOf(6, 10, 0)
 	for name, c := range map[string]struct {
-		now, old roles             // of members 1, 2 and so on; member 1 is wrong
-		others   []*digest.History // of members 2, 3 and so on
+		now, old roles            // of members 1, 2 and so on; member 1 is wrong
+		others   []*digest.Series // of members 2, 3 and so on
 		want     bool
 	}{
-		"two of three":        {roles{v, v, v}, nil, []*digest.History{right, right}, true},
-		"one has restarted":   {roles{v, v, v}, nil, []*digest.History{right, restarted}, false},
-		"two of four":         {roles{v, v, v, v}, nil, []*digest.History{right, right, {}}, false},
-		"a learner's vote":    {roles{v, v, l}, nil, []*digest.History{right, right}, false},
-		"a single voter":      {roles{l, v}, nil, []*digest.History{right}, false},
-		"against a learner":   {roles{l, v, v}, nil, []*digest.History{right, right}, true},
-		"one half of a joint": {roles{v, v, v}, roles{v, l, l}, []*digest.History{right, right}, false},
+		"two of three":        {roles{v, v, v}, nil, []*digest.Series{right, right}, true},
+		"one has restarted":   {roles{v, v, v}, nil, []*digest.Series{right, restarted}, false},
+		"two of four":         {roles{v, v, v, v}, nil, []*digest.Series{right, right, {}}, false},
+		"a learner's vote":    {roles{v, v, l}, nil, []*digest.Series{right, right}, false},
+		"a single voter":      {roles{l, v}, nil, []*digest.Series{right}, false},
+		"against a learner":   {roles{l, v, v}, nil, []*digest.Series{right, right}, true},
+		"one half of a joint": {roles{v, v, v}, roles{v, l, l}, []*digest.Series{right, right}, false},
 	} {
 		g, at := &Group{}, &raft.ConfigurationAt{}
 		shard := &shardGroup{shared: g, digests: digestCheck{digests: &g.digests}}
-		g.digests.history = *historyOf(1, 10, 5)
+		g.digests.series = *seriesOf(1, 10, 5)
 		for i, s := range c.now {
 			m := raft.Member{ID: raft.NodeID(i + 1), Suffrage: s}
 			if c.old != nil {
 				m.Old = c.old[i]
 			}
 			if at.Members = append(at.Members, m); i > 0 {
-				shard.digests.peers = append(shard.digests.peers, digestPeer{id: m.ID, history: *c.others[i-1]})
+				shard.digests.peers = append(shard.digests.peers, digestPeer{id: m.ID, series: *c.others[i-1]})
 			}
 		}
 		g.configuration.Store(at)
@@ -157,8 +157,8 @@ func TestDivergenceInQuiescentGroups(t *testing.T) {
 		if odd.groups[0].Err() != nil {
 			t.Fatal("compared with members that have another log")
 		}
-		odd.host.history.Compare(2, slices.Clone(prints))
-		odd.host.history.Compare(3, slices.Clone(prints))
+		odd.host.reverts.Compare(2, slices.Clone(prints))
+		odd.host.reverts.Compare(3, slices.Clone(prints))
 		c.pass(minute/6, never)
 	}
 	c.pass(minute, never)

@@ -92,7 +92,7 @@ func (g *Group) errNoLeader() error {
 	if err := cmp.Or(g.repairErr.Load(), g.hold.Load()); err != nil {
 		return errorf("%w: %v", ErrNoLeader, *err)
 	}
-	if !g.rejoined || g.Executed() > 0 {
+	if !g.rejoined || g.AppliedIndex() > 0 {
 		return ErrNoLeader
 	}
 	return errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+

@@ -12,10 +12,10 @@ import (
 // joinMembers returns the initial members that a group is joined with: the given ones, or else the stored ones. record
 // is for saveInitialMembers; nil if there is nothing to save.
 func (h *Host) joinMembers(id raft.GroupID, given raft.Configuration) (c raft.Configuration, record []byte, _ error) {
-	if !h.config.KeepFounders || id >= directory.FoundersIDs {
+	if !h.config.KeepInitialMembers || id >= directory.InitialMembersIDs {
 		return given, nil, nil
 	}
-	kept, found, err := directory.KeptFounders(h.log, id)
+	kept, found, err := directory.ReadInitialMembers(h.log, id)
 	switch {
 	case kept.Change == bootstrapped.Change && len(kept.Members) == 0:
 		return raft.Configuration{}, nil, err
@@ -24,8 +24,8 @@ func (h *Host) joinMembers(id raft.GroupID, given raft.Configuration) (c raft.Co
 	case h.hasEntries(id):
 		return given, nil, nil
 	}
-	record = directory.FoundersRecord(id, given)
-	if found && bytes.Equal(record, directory.FoundersRecord(id, kept)) {
+	record = directory.InitialMembersRecord(id, given)
+	if found && bytes.Equal(record, directory.InitialMembersRecord(id, kept)) {
 		record = nil
 	}
 	return given, record, nil
@@ -52,7 +52,7 @@ func (h *Host) saveInitialMembers(id raft.GroupID, record []byte) error {
 		return nil
 	}
 	q := &h.joins
-	b := q.add(directory.FoundersSave(directory.FoundersID(id), record))
+	b := q.add(directory.InitialMembersSave(directory.InitialMembersID(id), record))
 	select {
 	case <-b.done:
 	case q.writing <- struct{}{}:

@@ -22,7 +22,9 @@ func TestJoinsShareAnFsync(t *testing.T) {
 		blocked := make(chan struct{})
 		open := func() {
 			var err error
-			h, err = Open(Config{FS: disk, Dir: "data", ID: 1, Rand: rand.New(rand.NewPCG(1, 1)), KeepFounders: true})
+			h, err = Open(Config{
+				FS: disk, Dir: "data", ID: 1, Rand: rand.New(rand.NewPCG(1, 1)), KeepInitialMembers: true,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -27,8 +27,8 @@ var ErrJoined = errors.New("balsa: the host has already joined this group, or ha
 // The state machine is empty, unless it is Durable. Join restores it from the newest snapshot, on the caller's
 // goroutine, while the other groups keep running. It then receives the entries that follow.
 //
-// With Config.KeepFounders the first Join of a group waits for an fsync of the WAL, which concurrent calls share. A
-// later Join with an empty Configuration gets the same initial members. To drop them, Remove the group.
+// With Config.KeepInitialMembers the first Join of a group waits for an fsync of the WAL, which concurrent calls share.
+// A later Join with an empty Configuration gets the same initial members. To drop them, Remove the group.
 //
 // A group that was removed from this host (Remove) can be joined again, as by a new member.
 //
@@ -110,9 +110,9 @@ func (j *joining) open() error {
 	g.starting.Store(h.config.Resume.AwaitVoters && state.Last > 0)
 	// A crash after Remove may have left a history. A repair keeps it, to detect a leader that lacks the lost entries.
 	if state.Last == 0 && !tombstone.Repair {
-		h.history.Forget(g.id)
+		h.reverts.Forget(g.id)
 	}
-	j.shard.history = h.history.Join(g.id, state, h.log, &j.shard.raft)
+	j.shard.reverts = h.reverts.Join(g.id, state, h.log, &j.shard.raft)
 	j.recoverCommit(&state)
 	if err := j.shard.raft.Init(j.config, state); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (j *joining) open() error {
 // prepareFiles repairs the group's snapshots, and returns its tombstone. It fails if the group must not run again.
 func (j *joining) prepareFiles() (tombstone directory.Tombstone, err error) {
 	h, id := j.host, j.group.id
-	if err := h.history.CheckLostWrite(id); err != nil {
+	if err := h.reverts.CheckLostWrite(id); err != nil {
 		return tombstone, errorf("%w: %w", ErrFailed, err)
 	}
 	group := repair.Group{ID: id, Initial: j.config.Configuration, Interrupted: j.applier.joinErr}
@@ -150,7 +150,7 @@ func (j *joining) prepareFiles() (tombstone directory.Tombstone, err error) {
 	if err != nil {
 		return tombstone, err
 	}
-	if err := h.history.CheckDiverged(id); err != nil {
+	if err := h.reverts.CheckDiverged(id); err != nil {
 		return tombstone, errorf("%w: %w", ErrFailed, err)
 	}
 	return tombstone, nil

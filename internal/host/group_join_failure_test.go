@@ -8,7 +8,7 @@ import (
 
 func TestFailedJoinStoresNoGroup(t *testing.T) {
 	config := newCluster(t, 1).member(1).config()
-	config.KeepFounders = true
+	config.KeepInitialMembers = true
 	h, err := Open(config)
 	if err != nil {
 		t.Fatal(err)

@@ -72,7 +72,7 @@ func TestLeave(t *testing.T) {
 }
 
 // describeNext returns the outcome of the last command that a replica has applied.
-func describeNext(s *replica) string { return fmt.Sprintf("applied at %d", s.group.Executed()) }
+func describeNext(s *replica) string { return fmt.Sprintf("applied at %d", s.group.AppliedIndex()) }
 
 // TestLeaveWaitsForTheParts: a group has not left as long as any part has work for it.
 func TestLeaveWaitsForTheParts(t *testing.T) {

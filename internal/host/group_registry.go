@@ -138,7 +138,7 @@ func (h *Host) Group(id raft.GroupID) *Group { return h.registry.find(id) }
 func (h *Host) Groups() []*Group { return slices.Clone(h.registry.all()) }
 
 // Stored returns the groups that have entries or a snapshot in the data directory, in ascending order. With
-// Config.KeepFounders it includes those that were only joined. If the WAL cannot be read, the host stops.
+// Config.KeepInitialMembers it includes those that were only joined. If the WAL cannot be read, the host stops.
 func (h *Host) Stored() []raft.GroupID {
 	ids, err := directory.StoredGroups(h.log, h.snapshots)
 	h.checkLog(err)
@@ -148,9 +148,9 @@ func (h *Host) Stored() []raft.GroupID {
 }
 
 // Inspect reports what the data directory holds for a group: entries or a snapshot; initial members from an earlier
-// Join (see Config.KeepFounders); and a tombstone that shows that Remove has deleted entries.
-func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
-	stored, _, err := directory.KeptFounders(h.log, id)
+// Join (see Config.KeepInitialMembers); and a tombstone that shows that Remove has deleted entries.
+func (h *Host) Inspect(id raft.GroupID) (entries, initialMembers, removed bool, err error) {
+	stored, _, err := directory.ReadInitialMembers(h.log, id)
 	var r directory.Tombstone
 	if err == nil {
 		r, err = h.repairs.Tombstone(id)

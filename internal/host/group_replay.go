@@ -16,7 +16,7 @@ func (j *joining) recoverCommit(state *raft.LogState) {
 		return
 	}
 	//mutant:skip stored-commit-not-replayed
-	state.Committed = max(state.Committed, j.shard.history.Recovered())
+	state.Committed = max(state.Committed, j.shard.reverts.Recovered())
 	//mutant:true any-member-commits-its-log
 	if j.isSoleVoter(*state) {
 		state.Committed = state.Last

@@ -103,7 +103,7 @@ func (r *recorder) Apply(batch []Entry) error {
 	}
 	for i := range batch {
 		r.commands = append(r.commands, string(batch[i].Command))
-		if a := batch[i].Answer; a != nil && batch[i].Command[0] != '-' { // "-" commands have no response
+		if a := batch[i].Response; a != nil && batch[i].Command[0] != '-' { // "-" commands have no response
 			a.Keep(fmt.Appendf(nil, "%s was number %d", batch[i].Command, len(r.commands)))
 		}
 	}

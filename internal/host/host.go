@@ -10,9 +10,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/discovery"
-	"github.com/balsa-raft/balsa/internal/host/history"
 	"github.com/balsa-raft/balsa/internal/host/receiver"
 	"github.com/balsa-raft/balsa/internal/host/repair"
+	"github.com/balsa-raft/balsa/internal/host/revert"
 	"github.com/balsa-raft/balsa/internal/host/sender"
 	"github.com/balsa-raft/balsa/internal/host/walwriter"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
@@ -42,7 +42,7 @@ type Host struct {
 	registry  *registry
 	joins     joinQueue
 	presented presented
-	history   *history.History
+	reverts   *revert.Detector
 	discovery discovery.Tracker
 
 	repairs      *repair.Dir
@@ -83,10 +83,10 @@ type Host struct {
 }
 
 // Stamps returns the host's side of the detection of reverted data directories.
-func (h *Host) Stamps() stamp.Tracker { return h.history }
+func (h *Host) Stamps() stamp.Tracker { return h.reverts }
 
 // Directories returns the host's record of unusable data directories.
-func (h *Host) Directories() stamp.Directories { return h.history }
+func (h *Host) Directories() stamp.Directories { return h.reverts }
 
 // Connect sets the host's transport. Call it once, before Start or the first Step.
 func (h *Host) Connect(t Transport) {
@@ -99,9 +99,9 @@ func (h *Host) Connect(t Transport) {
 // Identity returns the identity of the data directory.
 func (h *Host) Identity() Identity { return *h.identity.Load() }
 
-// Former returns the data directory's previous cluster IDs, oldest first; usually there are none. The caller must not
-// modify the slice.
-func (h *Host) Former() []uint64 { return h.previousIDs }
+// PreviousIDs returns the data directory's previous cluster IDs, oldest first; usually there are none. The caller must
+// not modify the slice.
+func (h *Host) PreviousIDs() []uint64 { return h.previousIDs }
 
 // LogStats describes the log on disk.
 func (h *Host) LogStats() wal.Stats { return h.log.Stats() }
@@ -142,7 +142,7 @@ func (h *Host) shutdown() error {
 	}
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
-	h.closeHistory()
+	h.flushReverts()
 	h.registry.failLeaving(ErrClosed)
 	return errors.Join(h.log.Close(), h.lock.Close())
 }
@@ -154,10 +154,10 @@ func (h *Host) checkLog(err error) {
 	}
 }
 
-// closeHistory writes the history at shutdown, when no part is running.
-func (h *Host) closeHistory() {
+// flushReverts writes the history at shutdown, when no part is running.
+func (h *Host) flushReverts() {
 	if h.transport != nil && h.Err() == nil {
 		h.shard.recordCommits()
-		h.history.Flush()
+		h.reverts.Flush()
 	}
 }

@@ -46,7 +46,7 @@ func (h *Host) Bind(cluster uint64, disk vfs.FS, commit func() error) error {
 		err = commit()
 	}
 	if err == nil { // the staged history has no cluster ID, so the next start would ignore it
-		err = h.history.WriteStarts(disk, datadir.Identity(id))
+		err = h.reverts.WriteStarts(disk, datadir.Identity(id))
 	}
 	if err != nil {
 		h.halt("failed to join the cluster; stopped this member", errorf("write to the data directory: %w", err))

@@ -61,10 +61,10 @@ func (o *checkingObserver) Append(i raft.Index, _ []byte) { o.last = i }
 func (o *checkingObserver) Advance(committed, applied raft.Index) {
 	t, g := o.m.c.t, o.m.group
 	expect(t, "the commit index", committed, g.onShard().raft.Status().CommitIndex)
-	expect(t, "the applied index", applied, g.Executed())
+	expect(t, "the applied index", applied, g.AppliedIndex())
 	expect(t, "it has the committed entries", o.last >= committed, true)
 	o.m.step(PartApplier)
-	expect(t, "the applier is ahead", g.Executed() > o.committed, false)
+	expect(t, "the applier is ahead", g.AppliedIndex() > o.committed, false)
 	if o.read != nil {
 		expect(t, "a read is ahead", o.read.shared.index > o.committed, false)
 	}
@@ -153,8 +153,8 @@ func TestTransportLearnsOfMembersFirst(t *testing.T) {
 func TestAppliedIndexFollowsTheState(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	var duringApply, atOutcome raft.Index
-	m.machine.during = func() { duringApply = m.group.Executed() }
-	m.host.applier.yield = func() { atOutcome = m.group.Executed() }
+	m.machine.during = func() { duringApply = m.group.AppliedIndex() }
+	m.host.applier.yield = func() { atOutcome = m.group.AppliedIndex() }
 	for range yieldEvery {
 		m.propose("a")
 	}
@@ -169,7 +169,7 @@ func TestAppliedIndexFollowsARestore(t *testing.T) {
 	m := r.victim
 	m.start()
 	m.fs.SetHook(func(memfs.Op, string) error {
-		if applied := m.group.Executed(); int(applied) > 1+len(m.machine.commands) {
+		if applied := m.group.AppliedIndex(); int(applied) > 1+len(m.machine.commands) {
 			t.Errorf("the applied index is %d, with the state %q", applied, m.machine.commands)
 		}
 		return nil

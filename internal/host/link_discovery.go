@@ -28,7 +28,7 @@ func (l discoveryLink) RemovedAt(id raft.GroupID) raft.Index {
 // HasReplaced looks for a record of Expect, which stays until its group is removed.
 func (l discoveryLink) HasReplaced() bool {
 	return slices.ContainsFunc(l.h.Stored(), func(id raft.GroupID) bool {
-		stored, _, _ := directory.KeptFounders(l.h.log, id)
+		stored, _, _ := directory.ReadInitialMembers(l.h.log, id)
 		return stored.Change == bootstrapped.Change && len(stored.Members) == 0
 	})
 }

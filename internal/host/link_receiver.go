@@ -32,7 +32,7 @@ func (l receiverLink) TookSince(part trace.Part, peer raft.NodeID, start time.Du
 func (l receiverGroupLink) Err() error          { return l.group.Err() }
 func (l receiverGroupLink) Interrupted() error  { return l.group.host.interrupted(l.group.id) }
 func (l receiverGroupLink) Term() raft.Term     { return raft.Term(l.group.term.Load()) }
-func (l receiverGroupLink) Applied() raft.Index { return l.group.Executed() }
+func (l receiverGroupLink) Applied() raft.Index { return l.group.AppliedIndex() }
 func (l receiverGroupLink) Drained() {
 	l.group.host.applier.put(applyWork{group: l.group, barrier: true})
 }

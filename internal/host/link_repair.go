@@ -10,12 +10,12 @@ func (l repairLink) Err() error                 { return l.host.Err() }
 func (l repairLink) RepairOnline(cause error)   { l.host.startOnlineRepair(cause) }
 func (l repairLink) CheckLog(err error)         { l.host.checkLog(err) }
 func (l repairLink) StopIfWiped() bool          { return l.host.stopIfWiped() }
-func (l repairLink) LogDeleted(id raft.GroupID) { l.host.history.Forget(id) }
+func (l repairLink) LogDeleted(id raft.GroupID) { l.host.reverts.Forget(id) }
 func (l repairLink) Repaired()                  { l.host.sender.Run(l.host.repairSource.Release, 0, 0) }
 
 func (l repairLink) GroupDeleted(id raft.GroupID) {
 	l.host.preparer.wake() // some WAL segments may be obsolete now
-	l.host.history.ForgetDiverged(id)
+	l.host.reverts.ForgetDiverged(id)
 }
 
 func (l repairLink) Joined() []raft.GroupID {

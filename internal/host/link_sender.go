@@ -36,7 +36,7 @@ func (l senderLink) LastAppended() sender.Replica {
 func (l senderGroupLink) Err() error          { return l.group.Err() }
 func (l senderGroupLink) IsLeaving() bool     { return l.group.leaving.Load() != nil }
 func (l senderGroupLink) Status() raft.Status { return l.group.Status().Status }
-func (l senderGroupLink) Applied() raft.Index { return l.group.Executed() }
+func (l senderGroupLink) Applied() raft.Index { return l.group.AppliedIndex() }
 func (l senderGroupLink) Load(load raft.Load) int64 {
 	return l.group.host.load(loadWork{l.group, load})
 }

@@ -31,7 +31,7 @@ func (l writerLink) Append(saves []wal.Save) error {
 	if err := h.log.Append(saves); err != nil {
 		return err
 	}
-	h.history.Advance(h.log.Position())
+	h.reverts.Advance(h.log.Position())
 	if h.config.Tracer != nil {
 		h.hopSaves(trace.Synced, saves)
 	}

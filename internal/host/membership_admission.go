@@ -94,9 +94,9 @@ func (g *Group) isSelf(m raft.Member) bool {
 	return isInitial || m.Incarnation == id.Incarnation
 }
 
-// Refused is called when a peer has rejected this member's connection. The transport reports the reason with every
+// Rejected is called when a peer has rejected this member's connection. The transport reports the reason with every
 // attempt, and logs a warning once a minute, so this logs only at debug level.
-func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
+func (h *Host) Rejected(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	h.logger.Debug("peer rejected this member", "member-id", peer.Hex(), "verdict", verdict.String(), "reason", reason)
 	if verdict != wire.WrongIncarnation {
 		return

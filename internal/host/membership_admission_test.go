@@ -111,12 +111,12 @@ func TestAdmitByOneThatLeaves(t *testing.T) {
 func TestRejectedWithALog(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
-	m.host.Refused(2, wire.WrongMember, "another member") // transient, when two members have swapped addresses
+	m.host.Rejected(2, wire.WrongMember, "another member") // transient, when two members have swapped addresses
 	m.work()
 	if err := m.group.Err(); err != nil {
 		t.Errorf("rejected for another reason than its incarnation: %v", err)
 	}
-	m.host.Refused(2, wire.WrongIncarnation, "another incarnation")
+	m.host.Rejected(2, wire.WrongIncarnation, "another incarnation")
 	m.work()
 	if err := m.group.Err(); !errors.Is(err, ErrDataDirLost) {
 		t.Errorf("with an empty directory: %v", err)
@@ -124,7 +124,7 @@ func TestRejectedWithALog(t *testing.T) {
 	c.elect(1)
 	c.settle()
 	m = c.member(2)
-	m.host.Refused(3, wire.WrongIncarnation, "another incarnation")
+	m.host.Rejected(3, wire.WrongIncarnation, "another incarnation")
 	m.work()
 	if err := m.group.Err(); err != nil {
 		t.Errorf("with a log: %v", err)

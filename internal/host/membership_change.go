@@ -50,9 +50,9 @@ func (g *Group) AbandonChange(c *MembersChange) {
 	g.host.shard.inbox.Put(input{kind: inputChangeAbandoned, group: g, change: c}, 0, 0)
 }
 
-// Begun is closed when the change has started: its first configuration is committed. Servers that are to become voters
-// are at least learners by then.
-func (c *MembersChange) Begun() <-chan struct{} { return c.started }
+// Started is closed when the change has started: its first configuration is committed. Servers that are to become
+// voters are at least learners by then.
+func (c *MembersChange) Started() <-chan struct{} { return c.started }
 
 // Done is closed when the change has completed or failed.
 func (c *MembersChange) Done() <-chan struct{} { return c.done }

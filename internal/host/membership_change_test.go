@@ -35,7 +35,7 @@ func TestChangeEndsWhenItIsMade(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
 	ch := without3(c, func() bool { return m.group.onShard().committed.Change != 0 })
-	expect(t, "started", isClosed(ch.Begun()), true)
+	expect(t, "started", isClosed(ch.Started()), true)
 	expect(t, "at its end while "+m.group.onShard().committed.String(), isClosed(ch.Done()), false)
 	c.settle()
 	expect(t, "at its end", isClosed(ch.Done()), true)
@@ -128,7 +128,7 @@ func TestChangesEndOnce(t *testing.T) {
 	}
 	first, second, other := ask(7), ask(8), ask(9)
 	committed(5, 7, raft.Learner)
-	expect(t, "the first has started", isClosed(first.Begun()), true)
+	expect(t, "the first has started", isClosed(first.Started()), true)
 	g.onShard().handleChangeResponse(
 		raft.ChangeAnswer{ID: 7, Err: &raft.ChangeError{ID: 7, Reason: raft.ChangeUnreachable}})
 	expect(t, "a rejection that comes late has completed it", isClosed(first.Done()), false)
@@ -267,7 +267,7 @@ func TestFollowChange(t *testing.T) {
 	follower, truncated := g.ChangeMembers(raft.Change{ID: id, Base: id}), g.ChangeMembers(raft.Change{ID: 9, Base: 9})
 	c.member(1).work()
 	g.onShard().tickWaiters()
-	expect(t, "started before its commit", isClosed(follower.Begun()), false)
+	expect(t, "started before its commit", isClosed(follower.Started()), false)
 	expect(t, "a change that is not in force is stale", errors.As(truncated.Err(), new(*raft.ChangeError)), true)
 	c.settle()
 	expect(t, "at its end", isClosed(follower.Done()), true)

@@ -137,7 +137,7 @@ func TestRejectedMemberDoesNotVoteAsInitialMember(t *testing.T) {
 	m.host = h
 	m.group = m.joinGroup(testGroup).group
 	h.Connect(testTransport{m})
-	h.Refused(1, wire.WrongIncarnation, "")
+	h.Rejected(1, wire.WrongIncarnation, "")
 	m.work()
 	expect(t, "replacing", h.Replacing(), true)
 	expect(t, "votes", r.grantsVote(1, 0, 0), false)

@@ -32,16 +32,16 @@ func (g *Group) isInitialMember() bool { return g.initialMember && !g.replacemen
 var bootstrapped = raft.Configuration{Change: 1}
 
 // Expect durably records that a group exists and lists this host, which has lost the group's data. The group is then in
-// Stored, and Join ignores its initial members. It needs Config.KeepFounders.
+// Stored, and Join ignores its initial members. It needs Config.KeepInitialMembers.
 func (h *Host) Expect(id raft.GroupID) error {
-	stored, _, err := directory.KeptFounders(h.log, id)
-	if err != nil || id >= directory.FoundersIDs {
+	stored, _, err := directory.ReadInitialMembers(h.log, id)
+	if err != nil || id >= directory.InitialMembersIDs {
 		return err
 	}
 	if h.hasEntries(id) || stored.Change == bootstrapped.Change { // it is known to exist already
 		return nil
 	}
-	err = h.saveInitialMembers(id, directory.FoundersRecord(id, bootstrapped))
+	err = h.saveInitialMembers(id, directory.InitialMembersRecord(id, bootstrapped))
 	h.checkLog(err)
 	return err
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/dirpin"
 	"github.com/balsa-raft/balsa/internal/host/directory"
-	"github.com/balsa-raft/balsa/internal/host/history"
+	"github.com/balsa-raft/balsa/internal/host/revert"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
@@ -111,7 +111,7 @@ func (h *Host) openMetadata(incarnation uint64) error {
 		return err
 	}
 	h.identity.Store((*Identity)(&identity.Identity))
-	h.previousIDs = identity.Former
+	h.previousIDs = identity.PreviousIDs
 	// This also syncs the data directory, and so the identity file's directory entry. The process that created that
 	// file may have been killed before syncing it. The log will be durable, and is useless without the identity.
 	config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch)
@@ -131,7 +131,7 @@ func (h *Host) openSnapshots() (err error) {
 		return err
 	}
 	h.snapshots, err = snapshot.Open(fsys, fspath.Join(dir, datadir.SnapshotsDir), snapshot.Options{
-		ClusterID: h.Identity().ClusterID, Former: h.previousIDs,
+		ClusterID: h.Identity().ClusterID, PreviousIDs: h.previousIDs,
 		Corrupt: h.repairCorruptSnapshot, Evidence: h.repairs.SnapshotEvidence(),
 	})
 	if err == nil {
@@ -164,15 +164,15 @@ func (h *Host) checkpoints() checkpoint.Dir {
 
 // openHistory fails if the directory is marked as reverted, and otherwise records this start.
 func (h *Host) openHistory(startID uint64) (err error) {
-	config := history.Config{
-		FS: h.config.FS, Dir: h.config.Dir, Logger: h.logger, Host: historyLink{h}, Report: h.logReport,
+	config := revert.Config{
+		FS: h.config.FS, Dir: h.config.Dir, Logger: h.logger, Host: revertLink{h}, Report: h.logReport,
 	}
-	h.history, err = history.Open(config)
+	h.reverts, err = revert.Open(config)
 	if err != nil {
 		return err
 	}
-	if err := h.history.RevertError(); err != nil {
+	if err := h.reverts.RevertError(); err != nil {
 		return errorf("%w: %w", ErrFailed, err)
 	}
-	return h.history.RecordStart(datadir.Start{Position: h.log.RecoveredPosition(), ID: startID})
+	return h.reverts.RecordStart(datadir.Start{Position: h.log.RecoveredPosition(), ID: startID})
 }

@@ -25,12 +25,12 @@ type applyWork struct {
 	entries  []raft.Entry
 	since    time.Duration // shard time at which this member learned that entries are committed
 	restore  *raft.Restore
-	corrupt  raft.Index     // replace the snapshot at this index with a new one
-	outgoing raft.Index     // take an outgoing snapshot at this index or later
-	recovery *snapshot.Meta // restore a state machine that has lost its state
-	compact  bool           // see Group.CompactSoon
-	request  *Taking        // a caller's snapshot request
-	quota    int64          // compact the log to at most this many bytes: see preparer_limit.go
+	corrupt  raft.Index       // replace the snapshot at this index with a new one
+	outgoing raft.Index       // take an outgoing snapshot at this index or later
+	recovery *snapshot.Meta   // restore a state machine that has lost its state
+	compact  bool             // see Group.CompactSoon
+	request  *SnapshotRequest // a caller's snapshot request
+	quota    int64            // compact the log to at most this many bytes: see preparer_limit.go
 
 	checkpoint *checkpointWork
 	scheduled  bool // see shard_snapshot.go

@@ -36,7 +36,7 @@ type snapshotWork struct {
 	compact   raft.Index            // the log can be compacted up to this index afterwards; zero: no compaction
 	retention retention             // see shardGroup.compact
 	outgoing  bool                  // it is for other members
-	request   *Taking               // a caller waits for it: see snapshot_request.go
+	request   *SnapshotRequest      // a caller waits for it: see snapshot_request.go
 
 	checkpoint *checkpointWork // instead of a snapshot: the state machine is synced, and the applier continues
 

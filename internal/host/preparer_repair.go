@@ -56,7 +56,7 @@ func (p *Preparer) dropUnreadable(r wal.Range, cause error) {
 	h := p.host
 	switch g, found := h.Group(r.Group), h.log.Group(r.Group); {
 	case found.FirstIndex == 0 || found.FirstIndex > r.Last:
-	case directory.IsFounders(found):
+	case directory.IsInitialMembers(found):
 		p.rewriteInitialMembers(r.Group)
 	case g == nil && h.registry.isClaimed(r.Group): // it is being joined, or is leaving
 	case g == nil || g.Err() != nil:
@@ -75,7 +75,7 @@ func (p *Preparer) rewriteInitialMembers(at raft.GroupID) {
 	h.joins.writing <- struct{}{} // excludes Join
 	defer func() { <-h.joins.writing }()
 	if record := h.log.Summary(at).Members.Data; len(record) > 0 {
-		h.checkLog(h.log.Append([]wal.Save{directory.FoundersSave(at, record)}))
+		h.checkLog(h.log.Append([]wal.Save{directory.InitialMembersSave(at, record)}))
 	} else {
 		h.checkLog(h.log.Remove(at))
 	}

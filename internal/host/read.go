@@ -72,7 +72,7 @@ func (r *sharedRead) waitError() error {
 		return behind
 	case r.level.kind == atLeast:
 		return fmt.Errorf("balsa: this member has applied entry %d, and not yet entry %d",
-			r.group.Executed(), r.level.index)
+			r.group.AppliedIndex(), r.level.index)
 	case r.group.leader.Load() == 0:
 		return r.group.errNoLeader()
 	}
@@ -109,7 +109,7 @@ func (g *Group) Read(level Level) (*Read, error) {
 
 // canServeNow reports whether a read at that consistency level need not wait, and returns the applied index.
 func (g *Group) canServeNow(level Level) (raft.Index, bool) {
-	i := g.Executed()
+	i := g.AppliedIndex()
 	switch level.kind {
 	case local:
 		return i, true
@@ -193,8 +193,8 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 	}
 }
 
-// Executed returns the applied index: the last entry that the state machine reflects.
-func (g *Group) Executed() raft.Index { return raft.Index(g.appliedIndex.Load()) }
+// AppliedIndex returns the applied index: the last entry that the state machine reflects.
+func (g *Group) AppliedIndex() raft.Index { return raft.Index(g.appliedIndex.Load()) }
 
 func (g *Group) completeReads(reads []*sharedRead, i raft.Index, err error) {
 	for _, r := range reads {

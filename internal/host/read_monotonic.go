@@ -29,7 +29,7 @@ func (g *Group) Behind() error {
 	if c.done.Load() { // first, because each serializable read of a server calls Behind
 		return nil
 	}
-	applied, to := g.Executed(), raft.Index(c.to.Load())
+	applied, to := g.AppliedIndex(), raft.Index(c.to.Load())
 	switch {
 	case g.leader.Load() == 0:
 		return errorf("%w: this member has not learned the commit index since its start, and could serve stale "+

@@ -16,7 +16,7 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 	idle := false
 	for i := range batch {
 		if b, ok := batch[i].Message.(raft.Beat); ok {
-			if h.config.Sleep > 0 {
+			if h.config.QuiesceAfter > 0 {
 				h.shard.inbox.Put(input{kind: inputBeat, from: from, message: b}, messageBytes(b), inboxBytesMax)
 			}
 			continue

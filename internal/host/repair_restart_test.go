@@ -153,7 +153,7 @@ func TestLostStateHasAppliedNothing(t *testing.T) {
 	r.compactLog(r.victim)
 	r.restartAfter(func() { r.deleteFiles(machineDir, "") })
 	expect(t, "lacks its state", r.victim.group.Status().LacksState, true)
-	expect(t, "the applied index", r.victim.group.Executed(), 0)
+	expect(t, "the applied index", r.victim.group.AppliedIndex(), 0)
 }
 
 // wholeSnapshot returns a full snapshot of a bootstrapped cluster, in one chunk.
@@ -162,7 +162,7 @@ func wholeSnapshot(t *testing.T) raft.InstallSnapshot {
 	r.compactLog(r.victim)
 	data := contents(t, r.victim.fs, r.victimFiles(testSnapshotsDir, "snap-")[0])
 	return raft.InstallSnapshot{
-		Term: 1, LeaderID: 1, LastIncludedIndex: r.victim.group.Executed(), LastIncludedTerm: 1,
+		Term: 1, LeaderID: 1, LastIncludedIndex: r.victim.group.AppliedIndex(), LastIncludedTerm: 1,
 		Configuration: raft.AppendConfiguration(nil, r.raft.Configuration), Size: uint64(len(data)), Data: data,
 	}
 }

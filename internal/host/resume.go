@@ -19,13 +19,13 @@ func (h *Host) resumeIfJudged(state datadir.State, options wal.Options) (err err
 }
 
 // logReport describes this member's log to a reverted peer. Without a report, that peer keeps waiting.
-func (h *Host) logReport(history datadir.History) []byte {
+func (h *Host) logReport(evidence datadir.RevertEvidence) []byte {
 	groups := h.Groups()
 	if len(groups) != 1 || groups[0].ID() != resume.Group || groups[0].Err() != nil {
 		return nil
 	}
 	s := groups[0].Status()
-	r, err := resume.NewReport(datadir.Identity(h.Identity()), h.log, s.Configuration.Configuration, history)
+	r, err := resume.NewReport(datadir.Identity(h.Identity()), h.log, s.Configuration.Configuration, evidence)
 	tombstone, errTombstone := h.repairs.Tombstone(resume.Group)
 	if err != nil || errTombstone != nil {
 		return nil

@@ -124,7 +124,7 @@ func TestForkedLeaderIsNotFollowed(t *testing.T) {
 func TestForkIsComparedAgain(t *testing.T) {
 	for _, hasRejoined := range []bool{false, true} {
 		r := newBareQuorum(t)
-		r.victim.host.config.KeepFounders = true
+		r.victim.host.config.KeepInitialMembers = true
 		other := newCluster(t, 3).startAll()
 		other.fill(other.elect(1), 0, 1)
 		tracker, last := r.victim.host.Stamps(), r.victim.group.Status().LastIndex

@@ -18,12 +18,12 @@ func TestLostWriteIsNeverReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.history.MarkLostWrite(datadir.LostWrite{Group: 7})
-	h.history.MarkLostWrite(datadir.LostWrite{Group: 8})
-	if err := errors.Join(h.Remove(7), h.history.CheckLostWrite(7)); err != nil {
+	h.reverts.MarkLostWrite(datadir.LostWrite{Group: 7})
+	h.reverts.MarkLostWrite(datadir.LostWrite{Group: 8})
+	if err := errors.Join(h.Remove(7), h.reverts.CheckLostWrite(7)); err != nil {
 		t.Error(err)
 	}
-	running := h.history.Verify(2, stamp.Stamp{Position: 100})
+	running := h.reverts.Verify(2, stamp.Stamp{Position: 100})
 	h.Close()
 	_, reopened := Open(config)
 	datadir.SetMarker(config.FS, "data/"+datadir.Replacement.Clearing, true)

@@ -17,12 +17,12 @@ type SessionLimits struct {
 	// default. Commands beyond that are rejected. A limit on the number of responses would not do: later commands could
 	// exhaust it, and starve the command with the lowest serial.
 	OpenMax uint32
-	// AnswersMax is how many applied commands of all sessions are remembered; 262,144 by default, and at least OpenMax.
-	// Beyond it the least recently used session is evicted.
-	AnswersMax uint32
-	// AnswerBytesMax is how many bytes of responses are stored; 64 MiB by default. Beyond it the oldest ones are lost,
-	// and so is any that exceeds an eighth of it. The table then only remembers that the command was applied.
-	AnswerBytesMax uint64
+	// ResponsesMax is how many applied commands of all sessions are remembered; 262,144 by default, and at least
+	// OpenMax. Beyond it the least recently used session is evicted.
+	ResponsesMax uint32
+	// ResponseBytesMax is how many bytes of responses are stored; 64 MiB by default. Beyond it the oldest ones are
+	// lost, and so is any that exceeds an eighth of it. The table then only remembers that the command was applied.
+	ResponseBytesMax uint64
 }
 
 // SessionOpenMax is the default of SessionLimits.OpenMax.
@@ -40,19 +40,19 @@ type SessionCommand struct {
 // SessionHeaderBytes is how many bytes the Data of a session's command reserves at its front for the host.
 const SessionHeaderBytes = session.CommandHeaderBytes
 
-// Answer is the stored response to a session's command. The state machine sets it when it applies the command.
-type Answer session.Response
+// Response is the stored response to a session's command. The state machine sets it when it applies the command.
+type Response session.Response
 
 // Keep stores the response. The session table takes ownership of b.
-func (a *Answer) Keep(b []byte) { (*session.Response)(a).Keep(b) }
+func (a *Response) Keep(b []byte) { (*session.Response)(a).Keep(b) }
 
 // Lose records that there is a response, but that it cannot be stored.
-func (a *Answer) Lose() { (*session.Response)(a).Lose() }
+func (a *Response) Lose() { (*session.Response)(a).Lose() }
 
 // Record returns the response to the command at i, in the form in which a ResultStore stores it.
-func (a *Answer) Record(i raft.Index) []byte { return (*session.Response)(a).AppendRecord(nil, i) }
+func (a *Response) Record(i raft.Index) []byte { return (*session.Response)(a).AppendRecord(nil, i) }
 
-// ResultStore is where a Durable state machine stores Answer.Record, atomically with the effect of each session
+// ResultStore is where a Durable state machine stores Response.Record, atomically with the effect of each session
 // command. The applier calls its methods.
 type ResultStore interface {
 	// LoadResult returns the record of entry i, or nil. An error stops the group.
@@ -122,9 +122,9 @@ func ReadSessionTable(r io.Reader) ([]byte, error) { return session.Read(r) }
 // them has lost.
 func SameSessions(a, b []byte) bool { return session.Equal(a, b) }
 
-// Answer returns the stored response to a session's command that was applied before this proposal. Call it after Done,
-// and only if there was no error. stored is false if the state machine gave no response. duplicate is false if this
-// proposal itself was applied: then Apply had the response.
-func (p *Proposal) Answer() (response []byte, stored, duplicate bool) {
+// Response returns the stored response to a session's command that was applied before this proposal. Call it after
+// Done, and only if there was no error. stored is false if the state machine gave no response. duplicate is false if
+// this proposal itself was applied: then Apply had the response.
+func (p *Proposal) Response() (response []byte, stored, duplicate bool) {
 	return p.session.response, p.session.hasResponse, p.session.duplicate
 }

@@ -58,7 +58,7 @@ func (m *member) reply(p *Proposal) string {
 	if i, err := m.group.Outcome(p); errors.Is(err, ErrResultUnavailable) {
 		return fmt.Sprintf("response lost, applied at %d", i)
 	}
-	switch b, stored, duplicate := p.Answer(); {
+	switch b, stored, duplicate := p.Response(); {
 	case stored:
 		return fmt.Sprintf("%s: %s", outcome, b)
 	case duplicate:
@@ -170,7 +170,7 @@ func TestSessions(t *testing.T) {
 		}, "a b c"},
 
 		{"more responses than the limit", func(t *testing.T, c *cluster) {
-			limits := SessionLimits{OpenMax: 2, AnswersMax: 3}
+			limits := SessionLimits{OpenMax: 2, ResponsesMax: 3}
 			a, b := c.member(1).register(limits), c.member(1).register(limits)
 			for serial := uint64(1); serial <= 2; serial++ {
 				c.member(1).run(of(a, serial, 1), fmt.Sprint("a", serial))
@@ -181,7 +181,7 @@ func TestSessions(t *testing.T) {
 		}, "a1 b1 a2 b2"},
 
 		{"more bytes of responses than the limit", func(t *testing.T, c *cluster) {
-			id := c.member(1).register(SessionLimits{AnswerBytesMax: 160}) // one has at most 20
+			id := c.member(1).register(SessionLimits{ResponseBytesMax: 160}) // one has at most 20
 			for serial := uint64(1); serial <= 20; serial++ {
 				c.member(1).run(of(id, serial, 1), "a")
 			}
@@ -419,7 +419,7 @@ func TestUnknownSessionEntries(t *testing.T) {
 
 // TestGoldenSessions pins the bytes of entries and of the table.
 func TestGoldenSessions(t *testing.T) {
-	limits := SessionLimits{SessionsMax: 300, OpenMax: 4, AnswersMax: 5, AnswerBytesMax: 600}
+	limits := SessionLimits{SessionsMax: 300, OpenMax: 4, ResponsesMax: 5, ResponseBytesMax: 600}
 	var register, lowest, highest, command, end Proposal
 	register.RegisterSession(0, limits)
 	lowest.RegisterSession(RandomSessionID(0), limits)

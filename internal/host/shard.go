@@ -79,7 +79,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 			g.requestHeld(s.now)
 			s.carryOut(g)
 			s.retryRejected(g)
-			s.refillReads(g)
+			s.startWaitingReads(g)
 			g.completeDrains()
 			s.park(g)
 		}

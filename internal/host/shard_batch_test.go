@@ -21,9 +21,9 @@ func inFlight(t *testing.T) (*cluster, *member) {
 	return c, m
 }
 
-// TestFewCommandsWaitForThoseUnderWay: two commands are in flight. A new one waits for them, and is batched with their
+// TestFewCommandsWaitForThoseInFlight: two commands are in flight. A new one waits for them, and is batched with their
 // callers' next commands, and with those that other members have forwarded.
-func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
+func TestFewCommandsWaitForThoseInFlight(t *testing.T) {
 	c, m := inFlight(t)
 	c.member(2).propose("c")
 	c.settle()

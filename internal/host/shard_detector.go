@@ -64,7 +64,7 @@ func (l *failureDetector) countQuiescent(g *shardGroup, by int) {
 
 // tickDetector runs the failure detector at each tick, with the heartbeat and election timeout of the first group.
 func (s *Shard) tickDetector() {
-	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a failed host sends no beats
+	if s.host.config.QuiesceAfter == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a failed host sends no beats
 		return
 	}
 	l, first := &s.detector, &s.groups[0].raft

@@ -43,7 +43,7 @@ type digestPeer struct {
 	attempts    int        // requests since its last report
 	requestedAt uint64
 
-	history digest.History // its last report; the sums are kept only while there is a mismatch with some member
+	series digest.Series // its last report; the sums are kept only while there is a mismatch with some member
 	// differing is kept across later reports of the same history, which may no longer have sums near these entries.
 	differing []digest.Range
 	since     uint64 // when the mismatch was first seen
@@ -102,7 +102,7 @@ func (g *shardGroup) checkDigests() {
 	for i := range d.peers {
 		p := &d.peers[i]
 		backsOff := p.attempts >= digestAttempts && s.elapsed(p.requestedAt) < digestBackoff
-		isDue := p.acked < d.history.Last() && !backsOff
+		isDue := p.acked < d.series.Last() && !backsOff
 		if mismatch != nil || isDue {
 			p.attempts, p.requestedAt = p.attempts+1, s.ticks
 			due = append(due, p.id)
@@ -116,10 +116,10 @@ func (g *shardGroup) checkDigests() {
 // updateDigestPeers updates the peers after a membership change or a history reset. The caller holds digests.mu.
 func (g *shardGroup) updateDigestPeers() {
 	d, c := &g.digests, g.shared.configuration.Load()
-	if d.compared != d.history.ID {
-		d.compared, d.peers = d.history.ID, nil
+	if d.compared != d.series.ID {
+		d.compared, d.peers = d.series.ID, nil
 	}
-	if d.history.Version == 0 {
+	if d.series.Version == 0 {
 		return
 	}
 	d.peers = slices.DeleteFunc(d.peers, func(p digestPeer) bool { _, ok := c.Member(p.id); return !ok })
@@ -136,8 +136,8 @@ func (g *shardGroup) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID)
 	}
 	d := &g.digests
 	d.mu.Lock()
-	d.history.Thin()
-	r := digest.Report{Kind: kind, Acked: acked, History: d.history}
+	d.series.Thin()
+	r := digest.Report{Kind: kind, Acked: acked, Series: d.series}
 	r.ID += g.shared.origin // or peers could not tell the histories of two starts apart
 	encoded := r.Encode()
 	d.mu.Unlock()
@@ -150,7 +150,7 @@ func (g *shardGroup) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID)
 func (g *shardGroup) receiveDigests(from raft.NodeID, m raft.Digests) {
 	d := &g.digests
 	r, ok := digest.DecodeReport(m.Report)
-	if _, member := g.shared.configuration.Load().Member(from); !ok || !member || g.history.IsForkedFrom(from) {
+	if _, member := g.shared.configuration.Load().Member(from); !ok || !member || g.reverts.IsForkedFrom(from) {
 		return
 	}
 	wrong := g.compareDigests(from, &r)
@@ -174,14 +174,14 @@ func (g *shardGroup) compareDigests(from raft.NodeID, r *digest.Report) (wrong *
 	if p == nil {
 		return nil
 	}
-	if p.history.ID != r.ID {
+	if p.series.ID != r.ID {
 		*p = digestPeer{id: from}
 	}
-	p.history, p.attempts = r.History, 0
+	p.series, p.attempts = r.Series, 0
 	if r.Kind == digest.Response {
 		p.acked = r.Acked
 	}
-	if _, differing := d.history.Compare(&p.history); len(differing) > 0 {
+	if _, differing := d.series.Compare(&p.series); len(differing) > 0 {
 		if len(p.differing) == 0 {
 			p.since = g.shard.ticks
 		}
@@ -193,7 +193,7 @@ func (g *shardGroup) compareDigests(from raft.NodeID, r *digest.Report) (wrong *
 	wrong = g.decideMismatches()
 	if d.firstMismatch() == nil {
 		for i := range d.peers {
-			d.peers[i].history.Sums = nil
+			d.peers[i].series.Sums = nil
 		}
 	}
 	return wrong
@@ -208,11 +208,11 @@ func (g *shardGroup) decideMismatches() (wrong *digest.Range) {
 			continue
 		}
 		for _, r := range p.differing {
-			if g.majorityAgrees(&p.history, r) {
+			if g.majorityAgrees(&p.series, r) {
 				return &r
 			}
 		}
-		if slices.ContainsFunc(p.differing, func(r digest.Range) bool { return g.majorityAgrees(&d.history, r) }) {
+		if slices.ContainsFunc(p.differing, func(r digest.Range) bool { return g.majorityAgrees(&d.series, r) }) {
 			g.outvote(p)
 		}
 	}
@@ -221,14 +221,14 @@ func (g *shardGroup) decideMismatches() (wrong *digest.Range) {
 
 // majorityAgrees reports whether the members that agree with h in r include a quorum. They must be at least two: a
 // single voter is no more likely to be right than its learner.
-func (g *shardGroup) majorityAgrees(h *digest.History, r digest.Range) bool {
+func (g *shardGroup) majorityAgrees(h *digest.Series, r digest.Range) bool {
 	members := 0
 	var margin, oldMargin int // agreeing voters minus disagreeing voters
 	c := g.shared.configuration.Load()
 	for _, m := range c.Members {
-		other, vote := &g.digests.history, -1
+		other, vote := &g.digests.series, -1
 		if p := g.digests.peer(m.ID); p != nil {
-			other = &p.history
+			other = &p.series
 		}
 		if h.Agrees(other, r) {
 			members, vote = members+1, 1
@@ -250,7 +250,7 @@ func (g *shardGroup) outvote(p *digestPeer) {
 	if !p.outvoted {
 		p.outvoted = true
 		m, _ := g.shared.configuration.Load().Member(p.id)
-		g.host.history.NotePeerDiverged(p.id, m.Incarnation)
+		g.host.reverts.NotePeerDiverged(p.id, m.Incarnation)
 		g.host.logger.Error("another member has diverged from the majority",
 			"group", uint64(g.id), "member-id", p.id.Hex(),
 			"advice", `replace it only if the others have a quorum without it; for servers, "balsa doctor" checks that`)
@@ -273,5 +273,5 @@ func (g *shardGroup) reportUnresolved(p *digestPeer) {
 
 // stopDiverged stops the group, now and at all later starts.
 func (g *shardGroup) stopDiverged(r digest.Range) {
-	g.fail(g.host.history.MarkDiverged(datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}))
+	g.fail(g.host.reverts.MarkDiverged(datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}))
 }

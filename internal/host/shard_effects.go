@@ -71,7 +71,7 @@ func (g *shardGroup) queueWork(e *raft.Effects) {
 		g.host.sender.SendSnapshot(g.shared.sending, peer)
 	}
 	if len(e.Apply) > 0 {
-		g.history.Fingerprint(e.Apply)
+		g.reverts.Fingerprint(e.Apply)
 		g.host.applier.put(applyWork{group: g.shared, entries: e.Apply, since: g.shard.now})
 	}
 	if e.Save != nil { // after the applier: Go runs the most recently woken goroutine first

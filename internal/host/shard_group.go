@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/host/directory"
-	"github.com/balsa-raft/balsa/internal/host/history"
+	"github.com/balsa-raft/balsa/internal/host/revert"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
@@ -56,7 +56,7 @@ type shardGroup struct {
 	savedFirst raft.Index // First of the last Save
 	persisted  uint64     // Seq of the last durable Save
 	restores   pendingRestores
-	history    history.Group
+	reverts    revert.Group
 	first      firstElection
 	fetch      fetch
 	served     []servedFetch // the latest requests of other members

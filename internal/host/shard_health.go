@@ -42,7 +42,7 @@ func (g *shardGroup) receiveReport(from raft.NodeID, m raft.Digests) {
 		g.receiveLookup(from, m)
 	case !health.IsReport(m.Report):
 		g.receiveDigests(from, m)
-	case g.health != nil && !g.history.IsForkedFrom(from): // a proxy with another history would serve the wrong data
+	case g.health != nil && !g.reverts.IsForkedFrom(from): // a proxy with another history would serve the wrong data
 		g.health.Receive(from, m.Report, g.shard.now)
 	}
 }

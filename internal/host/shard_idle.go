@@ -39,7 +39,7 @@ func (s *Shard) nextStep() time.Duration {
 // isIdle is false for a follower that has missed a heartbeat: late ticks would take the jitter out of its election
 // timeout, and split the vote.
 func (s *Shard) isIdle() bool {
-	if len(s.groups) != 1 || s.host.config.Sleep > 0 || s.groups[0].shared.Err() != nil {
+	if len(s.groups) != 1 || s.host.config.QuiesceAfter > 0 || s.groups[0].shared.Err() != nil {
 		return false
 	}
 	r := &s.groups[0].raft

@@ -19,7 +19,7 @@ func (s *Shard) handleInput(in *input) {
 	g := s.byHandle[in.group] // nil once it has left
 	switch {
 	case in.kind == inputLeave: // also if the group has stopped by itself
-		g.history.RecordCommit()
+		g.reverts.RecordCommit()
 		s.leave(g)
 		return
 	case in.group.Err() != nil:
@@ -155,11 +155,11 @@ func (s *Shard) receive(g *shardGroup, in *input) {
 }
 
 func (s *Shard) deliver(g *shardGroup, from raft.NodeID, m raft.Message) {
-	awaitsHandshake := g.history.RecheckFork(from, m)
-	if awaitsHandshake || g.history.IsFromDeposedLeader(m) {
+	awaitsHandshake := g.reverts.RecheckFork(from, m)
+	if awaitsHandshake || g.reverts.IsFromDeposedLeader(m) {
 		return
 	}
-	if g.history.RevealsLostWrite(from, m) {
+	if g.reverts.RevealsLostWrite(from, m) {
 		g.stopOnLostWrite(from)
 		return
 	}

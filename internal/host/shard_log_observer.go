@@ -65,9 +65,9 @@ func (g *shardGroup) reportLog(s *raft.Save) {
 	}
 	//mutant:later observer-gets-the-previous-commit
 	g.raft.Renew(&o.status)
-	//mutant:replace g.shared.Executed() o.status.CommitIndex observer-takes-committed-for-applied
+	//mutant:replace g.shared.AppliedIndex() o.status.CommitIndex observer-takes-committed-for-applied
 	//mutant:replace o.status.CommitIndex o.status.LastIndex observer-takes-appended-for-committed
-	o.Advance(o.status.CommitIndex, g.shared.Executed())
+	o.Advance(o.status.CommitIndex, g.shared.AppliedIndex())
 }
 
 func (o *logObserver) reportSave(s *raft.Save) {

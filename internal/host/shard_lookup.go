@@ -43,7 +43,7 @@ func (g *shardGroup) tickLookups() {
 // receiveLookup passes a query or a reply to the applier.
 func (g *shardGroup) receiveLookup(from raft.NodeID, m raft.Digests) {
 	_, isMember := g.shared.configuration.Load().Member(from)
-	if !isMember || g.history.IsForkedFrom(from) { // another history has other responses at the same indexes
+	if !isMember || g.reverts.IsForkedFrom(from) { // another history has other responses at the same indexes
 		return
 	}
 	status := &g.shared.lookups

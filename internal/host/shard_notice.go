@@ -68,7 +68,7 @@ type lag struct {
 func (l *lag) update(g *shardGroup) bool {
 	now, timeout := g.shard.now, time.Duration(g.raft.ElectionTicks())*g.host.config.Tick
 	l.committed = max(l.committed, g.shared.status.CommitIndex)
-	if applied := g.shared.Executed(); applied >= l.awaited {
+	if applied := g.shared.AppliedIndex(); applied >= l.awaited {
 		l.awaited, l.since = 0, now
 		if l.committed > applied {
 			l.awaited = l.committed

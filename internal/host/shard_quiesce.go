@@ -41,7 +41,7 @@ func (s *Shard) awakeGroups() []*shardGroup {
 
 // noteQuiescence updates quiescence.quiesced from the effects of the group's core.
 func (g *shardGroup) noteQuiescence(messages []raft.Envelope) {
-	if g.host.config.Sleep == 0 {
+	if g.host.config.QuiesceAfter == 0 {
 		return
 	}
 	if g.raft.Leader() != 0 && g.raft.Term() > g.quiescence.quiesced {
@@ -86,7 +86,7 @@ func (s *Shard) unpark(g *shardGroup) {
 
 // mayQuiesce lets a group quiesce if it has no pending call. It is called after each tick of the group.
 func (s *Shard) mayQuiesce(g *shardGroup) {
-	if after := s.host.config.Sleep; after > 0 && g.isIdle() {
+	if after := s.host.config.QuiesceAfter; after > 0 && g.isIdle() {
 		g.raft.MaySleep(uint64(after/s.tick), s.monitor)
 	}
 }

@@ -67,7 +67,7 @@ func (h *multiHost) start() {
 	var err error
 	h.host, err = Open(Config{
 		FS: h.fs, Dir: "data", ID: h.id, ClusterID: 7, Epoch: h.starts << 50, Tick: testTick,
-		Rand: rand.New(rand.NewPCG(uint64(h.id), h.starts)), Sleep: 50 * testTick,
+		Rand: rand.New(rand.NewPCG(uint64(h.id), h.starts)), QuiesceAfter: 50 * testTick,
 		Logger: slog.New(slog.DiscardHandler), Log: wal.Options{SegmentBytes: 1 << 20},
 	})
 	if err != nil {
@@ -364,7 +364,7 @@ func TestWhoComesBackWakesOthers(t *testing.T) {
 // TestNoQuiescenceWithUnsupportedPeer: a host that does not support beats never gets a message that it cannot decode.
 func TestNoQuiescenceWithUnsupportedPeer(t *testing.T) {
 	c := newMultiCluster(t, 1)
-	c.hosts[2].host.config.Sleep = 0
+	c.hosts[2].host.config.QuiesceAfter = 0
 	c.pass(10*multiElection, func() bool {
 		for _, l := range c.network {
 			m, isHeartbeat := l.packet.Message.(raft.AppendEntries)

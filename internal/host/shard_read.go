@@ -115,8 +115,8 @@ func (g *shardGroup) mayHoldLease() bool {
 	return !waits
 }
 
-// refillReads starts the reads that were waiting for a round that has just ended.
-func (s *Shard) refillReads(g *shardGroup) {
+// startWaitingReads starts the reads that were waiting for a round that has just ended.
+func (s *Shard) startWaitingReads(g *shardGroup) {
 	if g.shared.Err() != nil {
 		return
 	}
@@ -274,7 +274,7 @@ func (g *shardGroup) awaitCaughtUp(r *sharedRead) {
 	//mutant:replace g.shared.catchUp.done.Load() g.shared.catchUp.to.Load()!=0 queued-monotonic-read-too-early
 	//mutant:replace g.shared.catchUp.done.Load() g.readers.catchingUp second-monotonic-read-does-not-wait
 	if g.shared.catchUp.done.Load() {
-		g.shared.completeReads([]*sharedRead{r}, g.shared.Executed(), nil)
+		g.shared.completeReads([]*sharedRead{r}, g.shared.AppliedIndex(), nil)
 		return
 	}
 	g.readers.monotonic = append(g.readers.monotonic, r)
@@ -290,7 +290,7 @@ func (g *shardGroup) caughtUp() {
 	if g.shared.catchUp.done.Swap(true) {
 		return
 	}
-	g.shared.completeReads(g.readers.monotonic, g.shared.Executed(), nil)
+	g.shared.completeReads(g.readers.monotonic, g.shared.AppliedIndex(), nil)
 	g.readers.monotonic = nil
 }
 

@@ -80,5 +80,5 @@ func (s stalledRestore) receive(t *testing.T) (c *cluster, m *member, received [
 // hasSnapshotOf reports whether m has a snapshot of all that the leader has applied.
 func (m *member) hasSnapshotOf(leader *member) bool {
 	newest, _ := m.host.snapshots.End(testGroup)
-	return newest == leader.group.Executed()
+	return newest == leader.group.AppliedIndex()
 }

@@ -63,10 +63,10 @@ func (g *shardGroup) scheduleSnapshot(now time.Duration) {
 }
 
 // start implements waiter.
-func (t *Taking) start(g *shardGroup) { t.tick(g) }
+func (t *SnapshotRequest) start(g *shardGroup) { t.tick(g) }
 
 // tick implements waiter. It asks the applier again if the state machine could not take a snapshot the last time.
-func (t *Taking) tick(g *shardGroup) {
+func (t *SnapshotRequest) tick(g *shardGroup) {
 	t.mu.Lock()
 	state, closed, err := t.state, t.closed.Load(), t.failed
 	if state == requestWaiting {

@@ -59,7 +59,7 @@ func (s *Shard) tickGroup(g *shardGroup) {
 	g.tickWaiters()
 	g.followCommitted()
 	g.markForksStale()
-	g.history.RecordCommit()
+	g.reverts.RecordCommit()
 	g.checkRemoval()
 	g.tickRejoin()
 	g.requestState()

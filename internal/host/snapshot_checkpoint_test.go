@@ -420,7 +420,7 @@ func TestCheckpointRestoresLostState(t *testing.T) {
 	lost.start()
 	c.expectCheckpointed(lost)
 	own, _, _ := lost.host.snapshots.Latest(testGroup)
-	expect(t, "its snapshot", own.Index, leader.group.Executed())
+	expect(t, "its snapshot", own.Index, leader.group.AppliedIndex())
 	lost.kill()
 	if err := (&diskMachine{disk: lost.fs}).reset(diskState{}); err != nil {
 		t.Fatal(err)

@@ -107,12 +107,12 @@ func TestOlderSnapshotIsStillWanted(t *testing.T) {
 	m.step(PartReceiver) // the transfer completes after the next term has started
 	m.work()
 	expect(t, "snapshots", countSnapshots(t, m), 1)
-	if at := m.group.Executed(); at >= older.LastIncludedIndex {
+	if at := m.group.AppliedIndex(); at >= older.LastIncludedIndex {
 		t.Fatalf("n3 has applied up to %d", at)
 	}
 	m.receive(2, older)
 	m.work()
-	expect(t, "applied index", m.group.Executed(), older.LastIncludedIndex)
+	expect(t, "applied index", m.group.AppliedIndex(), older.LastIncludedIndex)
 	if err := m.group.Err(); err != nil {
 		t.Error(err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // copy requests a copy of the member's state, which the caller must close.
-func (m *member) copy(minIndex raft.Index) *Taking {
+func (m *member) copy(minIndex raft.Index) *SnapshotRequest {
 	m.c.t.Helper()
 	t, err := m.group.Copy(minIndex)
 	if err != nil {
@@ -24,7 +24,7 @@ func (m *member) copy(minIndex raft.Index) *Taking {
 }
 
 // numbered reads a copy, and returns how many commands its state machine had applied.
-func (t *Taking) numbered(test *testing.T) int {
+func (t *SnapshotRequest) numbered(test *testing.T) int {
 	test.Helper()
 	if !isClosed(t.Done()) || t.Err() != nil {
 		test.Fatalf("the copy is not there: %v", t.err)
@@ -62,7 +62,7 @@ func TestCopy(t *testing.T) {
 			c := prepare(t, 3)
 			leader, follower := c.elect(1), c.member(2)
 			c.fill(leader, 0, 10)
-			taken := follower.copy(follower.group.Executed())
+			taken := follower.copy(follower.group.AppliedIndex())
 			c.pass(2)
 			first := follower.first()
 			c.fill(leader, 10, 190)
@@ -71,10 +71,10 @@ func TestCopy(t *testing.T) {
 				t.Errorf("the log started with %d, and starts with %d after 190 entries", first, now)
 			}
 			expect(t, "commands in the copy", taken.numbered(t), 10)
-			again := follower.copy(follower.group.Executed())
+			again := follower.copy(follower.group.AppliedIndex())
 			c.pass(2)
 			expect(t, "commands in another copy", again.numbered(t), 200)
-			expect(t, "its last entry", again.Index(), follower.group.Executed())
+			expect(t, "its last entry", again.Index(), follower.group.AppliedIndex())
 			follower.expectCopies(2)
 			taken.Close()
 			again.Close()
@@ -93,7 +93,7 @@ func TestCopyAwaits(t *testing.T) {
 	c.fill(m, 0, 3)
 	c.pass(3)
 	expect(t, "it starts with an entry", earliest.Index() > 0, true)
-	later := m.copy(m.group.Executed() + 1)
+	later := m.copy(m.group.AppliedIndex() + 1)
 	m.stalled[PartSnapshotter] = true
 	first := m.copy(1)
 	c.pass(3)
@@ -116,7 +116,7 @@ func TestCopyAwaits(t *testing.T) {
 func TestCopiesAreBounded(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
-	var all []*Taking
+	var all []*SnapshotRequest
 	for range copiesMax {
 		all = append(all, m.copy(1))
 	}
@@ -194,17 +194,17 @@ func TestCompact(t *testing.T) {
 				for range 5 {
 					m.tick()
 				}
-				if !isClosed(taken.Done()) || taken.Err() != nil || taken.Index() != m.group.Executed() {
-					t.Fatalf("it ends with %v, at %d of %d", taken.Err(), taken.Index(), m.group.Executed())
+				if !isClosed(taken.Done()) || taken.Err() != nil || taken.Index() != m.group.AppliedIndex() {
+					t.Fatalf("it ends with %v, at %d of %d", taken.Err(), taken.Index(), m.group.AppliedIndex())
 				}
 			}
 			if m.first() < 40 {
 				t.Errorf("the log starts with %d", m.first())
 			}
-			had := m.group.Executed()
+			had := m.group.AppliedIndex()
 			m.cutPower()
 			m.start()
-			expect(t, "applied index after the restart", m.group.Executed(), had)
+			expect(t, "applied index after the restart", m.group.AppliedIndex(), had)
 			c.elect(1)
 			c.fill(m, 50, 1)
 			if got := m.machine.commands; len(got) != 51 || !isNumbered(got) {

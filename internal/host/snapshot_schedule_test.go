@@ -33,7 +33,7 @@ func TestScheduleByEntries(t *testing.T) {
 			m.cutPower()
 			m.start()
 			c.elect(1)
-			for m.group.Executed() < last+20 {
+			for m.group.AppliedIndex() < last+20 {
 				expect(t, "snapshot below the threshold", snapshotIndex(m.group), last)
 				c.fill(m, 0, 1)
 				c.pass(2)
@@ -54,7 +54,7 @@ func TestScheduleByTime(t *testing.T) {
 			expect(t, "snapshot before the interval", snapshotIndex(m.group), last)
 			c.fill(m, 1, 1)
 			c.pass(10)
-			last = m.group.Executed()
+			last = m.group.AppliedIndex()
 			expect(t, "snapshot after the interval", snapshotIndex(m.group), last)
 			m.cutPower()
 			m.start()

@@ -166,7 +166,7 @@ func TestCorruptSnapshotIsReplaced(t *testing.T) {
 		c.member(3).kill()
 		c.fill(leader, 0, 104)
 		newest, _, err := leader.host.snapshots.Latest(testGroup)
-		if err != nil || newest.Index >= leader.group.Executed() {
+		if err != nil || newest.Index >= leader.group.AppliedIndex() {
 			t.Fatalf("the newest snapshot is at %d: %v", newest.Index, err)
 		}
 		names, err := leader.fs.List("data/snapshots")
@@ -192,10 +192,10 @@ func TestCorruptSnapshotIsReplacedByAnEquivalent(t *testing.T) {
 	leader := c.elect(1)
 	c.member(3).kill()
 	newest, _, err := leader.host.snapshots.Latest(testGroup)
-	isAtLastIndex := func() bool { return newest.Index > 0 && newest.Index == leader.group.Executed() }
+	isAtLastIndex := func() bool { return newest.Index > 0 && newest.Index == leader.group.AppliedIndex() }
 	for n := 0; err == nil && (!isAtLastIndex() || leader.first() == 1); n++ {
 		if n == 1000 {
-			t.Fatalf("the newest snapshot is at %d, the last entry is %d", newest.Index, leader.group.Executed())
+			t.Fatalf("the newest snapshot is at %d, the last entry is %d", newest.Index, leader.group.AppliedIndex())
 		}
 		c.fill(leader, n, 1)
 		newest, _, err = leader.host.snapshots.Latest(testGroup)
@@ -214,9 +214,9 @@ func TestCorruptSnapshotIsReplacedByAnEquivalent(t *testing.T) {
 	c.member(3).start()
 	c.pass(1000)
 	now, _, err := leader.host.snapshots.Latest(testGroup)
-	if err != nil || c.member(3).group.Executed() < newest.Index {
+	if err != nil || c.member(3).group.AppliedIndex() < newest.Index {
 		t.Errorf("the newest snapshot is at %d, it was at %d: %v; the member that needs it is at %d",
-			now.Index, newest.Index, err, c.member(3).group.Executed())
+			now.Index, newest.Index, err, c.member(3).group.AppliedIndex())
 	}
 }
 
@@ -280,7 +280,7 @@ func TestCorruptSnapshotIsReplacedForTwo(t *testing.T) {
 	c.member(3).kill()
 	c.member(4).kill()
 	newest, _, err := leader.host.snapshots.Latest(testGroup)
-	isAtLastIndex := func() bool { return newest.Index > 0 && newest.Index == leader.group.Executed() }
+	isAtLastIndex := func() bool { return newest.Index > 0 && newest.Index == leader.group.AppliedIndex() }
 	for n := 0; err == nil && (!isAtLastIndex() || leader.first() == 1); n++ {
 		if n == 1000 {
 			t.Fatal("there is no snapshot of the last entry")
@@ -300,8 +300,9 @@ func TestCorruptSnapshotIsReplacedForTwo(t *testing.T) {
 	c.streamToTwo(leader)
 	c.member(3).stalled[PartReceiver] = false
 	c.pass(100)
-	if _, _, err := leader.host.snapshots.Latest(testGroup); err != nil || c.member(3).group.Executed() < newest.Index {
-		t.Fatalf("not replaced: %v, n3 at %d", err, c.member(3).group.Executed())
+	if _, _, err := leader.host.snapshots.Latest(testGroup); err != nil ||
+		c.member(3).group.AppliedIndex() < newest.Index {
+		t.Fatalf("not replaced: %v, n3 at %d", err, c.member(3).group.AppliedIndex())
 	}
 	c.member(4).stalled[PartReceiver] = false
 	starts := 0
@@ -331,7 +332,7 @@ func TestCorruptSnapshotIsReplacedForTwo(t *testing.T) {
 		}
 		c.deliver(l)
 	}
-	if got := c.member(4).group.Executed(); got < newest.Index || starts > 10 {
+	if got := c.member(4).group.AppliedIndex(); got < newest.Index || starts > 10 {
 		t.Errorf("the snapshot was started %d times, and n4 is at %d of %d; leader %v",
 			starts, got, newest.Index, leader.group.Status().Role)
 	}
@@ -435,7 +436,7 @@ func testFairShare(t *testing.T, responder raft.NodeID) {
 	size := leader.host.sender.Stats().Streams[0].Size
 	fair := time.Duration(2*size+8*chunk) * time.Second / rate
 	c.pass(int(fair / testTick))
-	if at := c.member(responder).group.Executed(); at < newest.Index {
+	if at := c.member(responder).group.AppliedIndex(); at < newest.Index {
 		t.Errorf("after %v n%d has applied entry %d, and the snapshot of %d bytes goes to %d",
 			fair, responder, at, size, newest.Index)
 	}
@@ -508,7 +509,7 @@ func TestAppliedIndexOfARestoredMachine(t *testing.T) {
 	snapshot := c.member(2).sentCopy()
 	m.receive(2, snapshot)
 	m.work()
-	expect(t, "applied", m.group.Executed(), snapshot.LastIncludedIndex)
+	expect(t, "applied", m.group.AppliedIndex(), snapshot.LastIncludedIndex)
 	expect(t, "the entry that its state machine is at", m.group.onApplier().processed, snapshot.LastIncludedIndex)
 	expect(t, "its term", m.group.onApplier().appliedTerm, 2)
 	// Without that, reads wait for the next command.

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// finishRequest completes a Taking: it writes the copy, or looks up the snapshot that was just written.
+// finishRequest completes a SnapshotRequest: it writes the copy, or looks up the snapshot that was just written.
 func (s *snapshotterGroup) finishRequest(work *snapshotWork) {
 	if work.write == nil {
 		newest, _, _ := s.host.snapshots.Latest(work.group.id)

@@ -75,9 +75,9 @@ type Entry struct {
 	Term     raft.Term
 	Command  []byte
 	Proposal *Proposal // the local proposal that waits for the result, or nil
-	// Answer receives the response to a session's command, if it has one. Apply must set it identically on every
+	// Response receives the response to a session's command, if it has one. Apply must set it identically on every
 	// member. It is nil for other commands.
-	Answer *Answer
+	Response *Response
 	// Digest may be set by Apply. Members compare digests to detect divergence.
 	Digest Digest
 }

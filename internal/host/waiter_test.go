@@ -41,7 +41,7 @@ var calls = []struct {
 		}
 		return m.group.Replace(3, 99).Done()
 	}},
-	{"a copy", &Taking{}, func(m *member) <-chan struct{} {
+	{"a copy", &SnapshotRequest{}, func(m *member) <-chan struct{} {
 		t, err := m.group.Copy(1 << 40)
 		if err != nil {
 			return closedChan

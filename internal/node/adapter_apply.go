@@ -11,7 +11,7 @@ import (
 
 // sessionReply pairs a session command's result slot with the waiter that receives the state machine's reply.
 type sessionReply[R any] struct {
-	slot   *host.Answer
+	slot   *host.Response
 	waiter *waiter[R]
 }
 
@@ -122,7 +122,7 @@ func (m *machine[C, R]) storeReplies() {
 	m.replies = m.replies[:0]
 }
 
-func (m *machine[C, R]) storeReply(a *host.Answer, result R) {
+func (m *machine[C, R]) storeReply(a *host.Response, result R) {
 	var b []byte
 	switch err := codec.CatchPanic(func() (err error) { b, err = m.Results.Append(nil, result); return err }); {
 	case len(b) == 0 && isNil(result):
@@ -135,7 +135,7 @@ func (m *machine[C, R]) storeReply(a *host.Answer, result R) {
 }
 
 // dropReply makes a retry fail with ErrResultUnavailable. The command was applied, so the member must not stop.
-func (m *machine[C, R]) dropReply(a *host.Answer, err error) {
+func (m *machine[C, R]) dropReply(a *host.Response, err error) {
 	a.Lose()
 	if m.lastStoreErr.Swap(&err) == nil {
 		m.logger.Warn("failed to store the result of a session's command: a retry returns ErrResultUnavailable",
@@ -162,12 +162,12 @@ func (m *machine[C, R]) entryOf(e *host.Entry, c C) Entry[C, R] {
 	if e.Proposal != nil {
 		entry.waiter = e.Proposal.Owner.(*waiter[R])
 	}
-	if e.Answer != nil {
+	if e.Response != nil {
 		entry.session = m
 		if entry.waiter == nil {
 			entry.waiter = &waiter[R]{}
 		}
-		m.replies = append(m.replies, sessionReply[R]{slot: e.Answer, waiter: entry.waiter})
+		m.replies = append(m.replies, sessionReply[R]{slot: e.Response, waiter: entry.waiter})
 	}
 	return entry
 }

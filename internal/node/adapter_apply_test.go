@@ -67,7 +67,7 @@ func TestRepliesAreNotRetained(t *testing.T) {
 	m := newMachine(NewStateMachine(&earlyExit{}))
 	for range 3 {
 		batch := entriesOf("1")
-		batch[0].Answer = &host.Answer{}
+		batch[0].Response = &host.Response{}
 		if err := m.Apply(batch); err != nil || len(m.replies) != 0 {
 			t.Errorf("%v, %d replies were retained", err, len(m.replies))
 		}

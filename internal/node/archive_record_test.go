@@ -18,7 +18,7 @@ func TestBackupRecordOfManyGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const groups = 5000
 		disk := memfs.New()
-		manifest := datadir.Manifest{Identity: datadir.Identity{ClusterID: 1, Member: 1}, Former: []uint64{2}}
+		manifest := datadir.Manifest{Identity: datadir.Identity{ClusterID: 1, Member: 1}, PreviousIDs: []uint64{2}}
 		if err := disk.MkdirAll("data"); err != nil || manifest.Write(disk, "data") != nil {
 			t.Fatal("cannot create the directory")
 		}

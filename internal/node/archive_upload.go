@@ -50,7 +50,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	objects, _ := a.open(group)
 	cluster := n.runtime.Host.Identity().ClusterID
 	o := archive.Options{
-		Cluster: cluster, Member: n.config.ID, Former: n.runtime.Host.Former(),
+		Cluster: cluster, Member: n.config.ID, PreviousIDs: n.runtime.Host.PreviousIDs(),
 		Origin: datadir.ReadOrigin(n.config.FS, n.config.Dir, cluster), Quiet: group != 0,
 		Advertise:    n.config.Advertise,
 		FullInterval: cmp.Or(a.FullInterval, DefaultFullInterval),

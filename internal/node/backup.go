@@ -51,7 +51,7 @@ func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level host.Level) 
 }
 
 // awaitSnapshot waits until the snapshot is complete, or ctx is done.
-func awaitSnapshot(ctx context.Context, t *host.Taking) error {
+func awaitSnapshot(ctx context.Context, t *host.SnapshotRequest) error {
 	if err := awaitDone(ctx, t.Done()); err != nil {
 		return err
 	}

@@ -94,8 +94,8 @@ func (c Config) host() host.Config {
 		},
 	}
 	if c.manyGroups {
-		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
-		h.KeepFounders = true
+		h.SharedBytesMax, h.QuiesceAfter = c.PendingBytesMax, c.ElectionTimeout
+		h.KeepInitialMembers = true
 		h.Compaction.SharedTimes = sharedLogFactor
 	}
 	return h
@@ -142,7 +142,7 @@ func (c Config) list() survey.List {
 func (c Config) transport() transport.Config {
 	t := transport.Config{
 		ID: c.ID, Logger: c.Logger, Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
-		Network: c.Network, TLS: c.TLS, Places: c.peerAddresses(), Seek: c.Seek, RTT: c.rtt(),
+		Network: c.Network, TLS: c.TLS, KnownAddresses: c.peerAddresses(), Seek: c.Seek, RTT: c.rtt(),
 	}
 	if c.Meter != nil {
 		t.RoundTrip = func(peer NodeID, took time.Duration) { c.Meter.Took(trace.Ping, peer, took) }

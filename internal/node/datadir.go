@@ -48,7 +48,7 @@ func noDataDir(dir string, err error) error {
 
 // dirInfo converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
 func (c Config) dirInfo(data host.DataDir) (DataDirInfo, error) {
-	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
+	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.PreviousIDs, Member: data.Member}
 	fsys := c.withDefaults().FS
 	dir, err := datadir.Find(fsys, c.Dir)
 	if err != nil {

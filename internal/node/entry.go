@@ -63,12 +63,12 @@ func (e Entry[C, R]) ReplyForStore(r R) (record []byte) {
 	if e.session == nil {
 		return nil
 	}
-	var answer host.Answer
-	e.session.storeReply(&answer, r)
-	return answer.Record(e.Index)
+	var response host.Response
+	e.session.storeReply(&response, r)
+	return response.Record(e.Index)
 }
 
 // replyEncoder is a machine.
 type replyEncoder[R any] interface {
-	storeReply(*host.Answer, R)
+	storeReply(*host.Response, R)
 }

@@ -116,7 +116,7 @@ func (n *Node[C, R]) awaitChange(ctx context.Context, c Change, change raft.Chan
 // submitChange submits change to the group. It waits until the change completes or, with c.Begin, until it starts.
 func (n *Node[C, R]) submitChange(ctx context.Context, c Change, change raft.Change) error {
 	request := n.group.ChangeMembers(change)
-	started := request.Begun()
+	started := request.Started()
 	if !c.Begin {
 		started = nil
 	}

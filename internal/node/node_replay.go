@@ -16,12 +16,12 @@ const replayStallTimeout = 10 * time.Second
 // error it has stopped the member.
 func (n *Node[C, R]) awaitReplay(ctx context.Context) (*Node[C, R], error) {
 	committed := n.group.Recovered()
-	if n.machine.AppliesAfterOpen || committed <= n.group.Executed() {
+	if n.machine.AppliesAfterOpen || committed <= n.group.AppliedIndex() {
 		return n, nil
 	}
-	applied := n.group.Executed()
+	applied := n.group.AppliedIndex()
 	warning := time.AfterFunc(replayStallTimeout, func() {
-		if n.group.Executed() == applied {
+		if n.group.AppliedIndex() == applied {
 			n.config.Logger.Warn("the start is waiting for Apply to replay the log", "group", uint64(idOf(n.number)),
 				"advice", "Apply must not wait for anything that the program does after Open or StartGroup")
 		}

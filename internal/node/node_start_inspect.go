@@ -35,11 +35,11 @@ func inspectBesideEtcd(fsys vfs.FS, dataDir string, mode startup.Mode) (_ datadi
 	}
 	own.DetectSwap(fsys, dataDir)
 	wouldBootstrap := own.Kind == datadir.Empty && mode == startup.ModeNew
-	needsEtcdsPlace := false
+	needsEtcdsPlaceholder := false
 	err = datadir.FailStop(fsys, func(fsys vfs.FS) error {
-		needsEtcdsPlace = wouldBootstrap || own.Member == 0 && datadir.IsMigrating(fsys, dataDir)
+		needsEtcdsPlaceholder = wouldBootstrap || own.Member == 0 && datadir.IsMigrating(fsys, dataDir)
 		//mutant:false bootstrap-ignores-etcd
-		if needsEtcdsPlace {
+		if needsEtcdsPlaceholder {
 			own.DetectEtcd(fsys, dataDir)
 		}
 		return nil
@@ -48,5 +48,5 @@ func inspectBesideEtcd(fsys vfs.FS, dataDir string, mode startup.Mode) (_ datadi
 	if err != nil && !isExplained {
 		return own, false, errorf("balsa: cannot tell whether %s has etcd's data: %w", dataDir, err)
 	}
-	return own, own.HasEtcdDir && !needsEtcdsPlace, nil
+	return own, own.HasEtcdDir && !needsEtcdsPlaceholder, nil
 }

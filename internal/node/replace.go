@@ -42,8 +42,8 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 	}
 	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID, Incarnation: newRand().Uint64() | 1}
 	wasRenamed, err := datadir.Checked(config.FS, func(files vfs.FS) bool {
-		former, _ := host.ReadFormer(files, config.Dir) // the identity may be missing or corrupt
-		return slices.Contains(former, id.ClusterID)
+		previous, _ := host.ReadPreviousIDs(files, config.Dir) // the identity may be missing or corrupt
+		return slices.Contains(previous, id.ClusterID)
 	})
 	if wasRenamed {
 		return fmt.Errorf("balsa: the cluster of %s was restored or forced, and has a new ID: to replace this member, "+

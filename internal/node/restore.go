@@ -68,33 +68,34 @@ func InitDataDir(config Config, s InitialState) error {
 		}
 		return err
 	}
-	_, err = host.Begin(config.withDefaults().FS, config.Dir, b)
+	_, err = host.Bootstrap(config.withDefaults().FS, config.Dir, b)
 	return err
 }
 
-func (c Config) bootstrapParams(s InitialState) (host.Beginning, error) {
+func (c Config) bootstrapParams(s InitialState) (host.BootstrapData, error) {
 	switch {
 	case s.Write == nil:
-		return host.Beginning{}, errors.New("balsa: InitialState.Write is nil: nothing would be restored")
+		return host.BootstrapData{}, errors.New("balsa: InitialState.Write is nil: nothing would be restored")
 	case c.Join == 0 && len(c.Members) == 0:
-		return host.Beginning{}, errors.New("balsa: Config.Members is empty: set it to the restored cluster's members")
+		return host.BootstrapData{}, errors.New("balsa: Config.Members is empty: " +
+			"set it to the restored cluster's members")
 	case c.Join == 0 && !c.isInitialMember():
-		return host.Beginning{}, fmt.Errorf("balsa: Config.Members does not include this member, ID %x", c.ID)
+		return host.BootstrapData{}, fmt.Errorf("balsa: Config.Members does not include this member, ID %x", c.ID)
 	case c.Join != 0:
-		return host.Beginning{}, errors.New("balsa: Config.Join is set: a restore bootstraps a new cluster, which " +
-			"needs Config.Members; a member that joins receives the state from the leader")
+		return host.BootstrapData{}, errors.New("balsa: Config.Join is set: a restore bootstraps a new cluster, " +
+			"which needs Config.Members; a member that joins receives the state from the leader")
 	}
 	// Every member is restored with the same addresses, so Config.Advertise cannot correct an unreachable one.
 	for _, m := range c.Members {
 		if err := transport.CheckAdvertise(m.Address); err != nil {
-			return host.Beginning{}, errorf("balsa: the address of member %x is not reachable by peers: set it "+
+			return host.BootstrapData{}, errorf("balsa: the address of member %x is not reachable by peers: set it "+
 				"in Config.Members: %w", uint64(m.ID), err)
 		}
 	}
 	if err := c.withDefaults().validate(); err != nil {
-		return host.Beginning{}, err
+		return host.BootstrapData{}, err
 	}
-	return host.Beginning{
+	return host.BootstrapData{
 		Group: process.SoleGroup, ID: c.ID, ClusterID: c.Cluster(), Members: c.configuration().WithLabels(c.labels()),
 		Index: s.Index, Term: s.Term, State: s.Write, Check: s.Check, Install: s.Install, Rand: newRand(),
 	}, nil

@@ -178,7 +178,7 @@ func (t *Request[C, R]) try(ctx context.Context) error {
 		return err
 	}
 	t.done, t.data, t.result = true, nil, Result[R]{Value: w.value, Index: index}
-	if b, kept, duplicate := w.Answer(); duplicate && kept {
+	if b, kept, duplicate := w.Response(); duplicate && kept {
 		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
 		if t.result.Value, err = n.machine.Results.Decode(append([]byte{}, b...)); err != nil {
 			t.err = errorf("%w: it cannot be decoded: %w", host.ErrResultUnavailable, err)

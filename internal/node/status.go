@@ -63,7 +63,7 @@ func (n *Node[C, R]) Status() Status {
 		Members:        n.withHostAddresses(membersOf(s.Configuration.WithLabels(n.config.labels()))),
 		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.membersPending(s),
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.runtime.Transport.Refused(), Divergence: errorText(s.Divergence),
+		Unsafe: n.unsafe(), Refused: n.runtime.Transport.RejectedCount(), Divergence: errorText(s.Divergence),
 		Proposals: s.Outcomes, Disk: errorText(s.Disk), Lag: errorText(s.Lag), Stopped: errorText(n.Err()),
 		Repair: errorText(s.Repair), IsCatchingUp: errors.Is(s.Repair, resume.ErrCatchingUp),
 		Corruptions: s.Corruptions, VotersBefore: votersBefore(s.Configuration.Configuration),

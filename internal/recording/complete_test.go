@@ -63,7 +63,8 @@ func TestLayout(t *testing.T) {
 	if was, _ := os.ReadFile("testdata/layout.txt"); string(was) != currentLayout().text {
 		t.Error("the core has other fields: run this test with -update, and read the difference. A new field is " +
 			"recorded by itself. But of bytes only the number is kept, a string must hold nothing that clients " +
-			"wrote, and two pointers to one thing become two things. Add a removed field to removedFields")
+			"wrote, and two pointers to one thing become two things. Add a removed field to removedFields, and " +
+			"a renamed one to renamed")
 	}
 }
 

@@ -31,6 +31,27 @@ var removedFields = map[string]reflect.Type{
 	"raft.peerMachine.reports":     reflect.TypeFor[bool](),
 }
 
+// renamed rewrites a recorded layout to the names that the core has now. Each pair has the text in a release's layout,
+// and the text that replaces it. As one of removedFields, a renamed field would be replayed as zero.
+var renamed = strings.NewReplacer(
+	"raft.Raft.begun ", "raft.Raft.started ",
+	"raft.Raft.former ", "raft.Raft.lostLog ",
+	"raft.Raft.founded ", "raft.Raft.bootstrapped ",
+	"raft.Raft.refusals ", "raft.Raft.rejectedChanges ",
+	"raft.Raft.sleep raft.sleep\n", "raft.Raft.quiescence raft.quiescence\n",
+	"raft.Raft.votesRefused ", "raft.Raft.votesDenied ",
+	"raft.forwards.unanswered ", "raft.forwards.unacknowledged ",
+	"raft.inStream.answerDue ", "raft.inStream.replyDue ",
+	"raft.inStream.refusal ", "raft.inStream.rejection ",
+	"raft.members.history ", "raft.members.configurations ",
+	"raft.peer.asleep ", "raft.peer.quiesced ",
+	"raft.peer.roundBegan ", "raft.peer.roundStartedAt ",
+	"raft.roundBegun", "raft.roundStart",
+	"raft.sleep.asleep ", "raft.quiescence.quiesced ",
+	"raft.sleep.tellAt ", "raft.quiescence.notifyAt ",
+	"raft.sleep.", "raft.quiescence.",
+)
+
 // removedField is the index of one of removedFields in shape.fields.
 const removedField = -1
 
@@ -98,7 +119,8 @@ func layoutOf(h head) (*layout, error) {
 	if h.Layout == currentLayout().text {
 		return currentLayout(), nil
 	}
-	recorded, known := strings.SplitAfter(h.Layout, "\n"), strings.SplitAfter(currentLayout().text, "\n")
+	recorded := strings.SplitAfter(renamed.Replace(h.Layout), "\n")
+	known := strings.SplitAfter(currentLayout().text, "\n")
 	for name, t := range removedFields {
 		known = append(known, fieldLine(name, t))
 	}

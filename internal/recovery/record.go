@@ -18,7 +18,7 @@ func ReadLog(fsys vfs.FS, state datadir.State) (resume.Report, error) {
 	var r resume.Report
 	var reportErr error
 	contents, err := host.ReadDataDirAndLog(fsys, state.Dir, func(log *wal.Reader) {
-		history, _ := datadir.ReadHistory(fsys, state.Dir, state.Identity) // without it, less can be proved
+		history, _ := datadir.ReadRevertEvidence(fsys, state.Dir, state.Identity) // without it, less can be proved
 		r, reportErr = resume.NewReport(state.Identity, log, raft.Configuration{}, history)
 	})
 	if err := cmp.Or(err, reportErr); err != nil {

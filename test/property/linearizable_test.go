@@ -30,7 +30,7 @@ var registerModel = porcupine.Model{
 func checkWithPorcupine(history []record.Operation) porcupine.CheckResult {
 	var ops []porcupine.Operation
 	for _, op := range history {
-		if op.Outcome != record.OutcomeRefused {
+		if op.Outcome != record.OutcomeRejected {
 			end := int64(min(op.Return, math.MaxInt64))
 			ops = append(ops, porcupine.Operation{Input: op, Call: int64(op.Call), Return: end})
 		}
@@ -78,7 +78,7 @@ func randomHistory(r *rand.Rand) []record.Operation {
 			case 0:
 				op.Outcome, op.Return = record.OutcomeUnknown, record.Never
 			case 1:
-				op.Outcome = record.OutcomeRefused
+				op.Outcome = record.OutcomeRejected
 			}
 		}
 		h = append(h, op)

@@ -26,8 +26,9 @@ import (
 // A process that is killed halfway must not leave a directory that starts without the state. So the directory first
 // gets an identity that is marked as restoring, which no member opens. The final identity is written last.
 
-// Beginning is the bootstrap data of a member of a new cluster. It is the same on all initial members, except for ID.
-type Beginning struct {
+// BootstrapData is the bootstrap data of a member of a new cluster. It is the same on all initial members, except for
+// ID.
+type BootstrapData struct {
 	Group raft.GroupID
 	ID    raft.NodeID // this member's ID
 	// ClusterID is the ID in the members' Config. The directory opens with it, although the cluster gets another ID.
@@ -51,12 +52,12 @@ type Beginning struct {
 	small bool // State writes only the applied index: see writeMetadata
 }
 
-// ErrDataDirNotEmpty is wrapped by the error of Begin for a directory that is not empty.
+// ErrDataDirNotEmpty is wrapped by the error of Bootstrap for a directory that is not empty.
 var ErrDataDirNotEmpty = datadir.ErrNotEmpty
 
-// Begin bootstraps dir as the data directory of a member with an initial state. dir must be new, empty, or left by an
-// incomplete Begin. After an error no member can start in it until Begin has succeeded or it is emptied.
-func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
+// Bootstrap bootstraps dir as the data directory of a member with an initial state. dir must be new, empty, or left by
+// an incomplete Bootstrap. After an error no member can start in it until Bootstrap has succeeded or it is emptied.
+func Bootstrap(fsys vfs.FS, dir string, b BootstrapData) (Identity, error) {
 	written := false
 	state := b.State
 	b.State = func(w io.Writer) error { written = true; return state(w) }
@@ -67,7 +68,7 @@ func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
 	return id, err
 }
 
-func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
+func (b *BootstrapData) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return Identity{}, errorf("balsa: create the data directory: %w", err)
 	}
@@ -84,8 +85,8 @@ func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 		return Identity{}, err
 	}
 	o := datadir.Manifest{
-		Identity: datadir.Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64()},
-		Former:   []uint64{b.ClusterID}, Restoring: true,
+		Identity:    datadir.Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64()},
+		PreviousIDs: []uint64{b.ClusterID}, Restoring: true,
 	}
 	//mutant:later 2 restore-marked-after-its-files
 	if err := o.Write(fsys, dir); err != nil {
@@ -96,7 +97,7 @@ func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
 	//mutant:later 2 restore-complete-before-its-members
-	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
+	if err := datadir.WriteInitialMembers(fsys, dir, b.Members); err != nil {
 		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
 	o.ClusterID, o.Restoring = b.newID(sum, o.Incarnation), false
@@ -107,7 +108,7 @@ func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 }
 
 // fill writes the state into a directory that is marked as restoring, and returns its hash.
-func (b *Beginning) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byte, err error) {
+func (b *BootstrapData) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byte, err error) {
 	err = errors.Join(RemoveFiles(fsys, fspath.Join(dir, datadir.SnapshotsDir)),
 		removeWAL(fsys, fspath.Join(dir, datadir.WALDir)))
 	soleCopy := false
@@ -128,7 +129,7 @@ func (b *Beginning) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byt
 	return sum, b.writeMetadata(fsys, dir, b.newID(sum, incarnation), incarnation)
 }
 
-// checkEmpty returns an error if the directory has anything that Begin did not create.
+// checkEmpty returns an error if the directory has anything that Bootstrap did not create.
 func checkEmpty(fsys vfs.FS, dir string) error {
 	switch o, err := datadir.ReadManifest(fsys, dir); {
 	case errors.Is(err, datadir.ErrPartialRestore):
@@ -149,7 +150,8 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// removeWAL removes the WAL of an earlier Begin. If a crash brought it back, it would be rejected as another member's.
+// removeWAL removes the WAL of an earlier Bootstrap. If a crash brought it back, it would be rejected as another
+// member's.
 func removeWAL(fsys vfs.FS, dir string) error {
 	if _, err := fsys.List(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -171,7 +173,7 @@ func RemoveFiles(fsys vfs.FS, dir string) error {
 	return err
 }
 
-func (b *Beginning) writeState(fsys vfs.FS, dir string) (sum []byte, err error) {
+func (b *BootstrapData) writeState(fsys vfs.FS, dir string) (sum []byte, err error) {
 	store, err := snapshot.Open(fsys, dir, snapshot.Options{ClusterID: b.ClusterID})
 	if err != nil {
 		return nil, err
@@ -180,7 +182,7 @@ func (b *Beginning) writeState(fsys vfs.FS, dir string) (sum []byte, err error) 
 }
 
 // WriteSnapshot writes the snapshot, reads it back, and returns the hash of the state.
-func WriteSnapshot(b *Beginning, store *snapshot.Store) (sum []byte, err error) {
+func WriteSnapshot(b *BootstrapData, store *snapshot.Store) (sum []byte, err error) {
 	m := snapshot.Meta{
 		Group: b.Group, Index: b.index(), Term: max(b.Term, 1),
 		Configuration: raft.AppendConfiguration(nil, b.Members), Small: b.small,
@@ -210,7 +212,7 @@ func WriteSnapshot(b *Beginning, store *snapshot.Store) (sum []byte, err error) 
 }
 
 // check reads the snapshot to its end, where its last checksum is.
-func (b *Beginning) check(r io.Reader) error {
+func (b *BootstrapData) check(r io.Reader) error {
 	table, err := session.Read(r)
 	if err == nil {
 		_, err = session.Decode(table)
@@ -227,11 +229,11 @@ func (b *Beginning) check(r io.Reader) error {
 	return err
 }
 
-func (b *Beginning) index() raft.Index { return max(b.Index, 1) }
+func (b *BootstrapData) index() raft.Index { return max(b.Index, 1) }
 
 // newID computes the cluster ID from everything that the members must agree on. A single member's cluster gets a random
 // ID, so that a backup that is restored twice makes two clusters.
-func (b *Beginning) newID(stateSum []byte, incarnation uint64) uint64 {
+func (b *BootstrapData) newID(stateSum []byte, incarnation uint64) uint64 {
 	all := binary.LittleEndian.AppendUint64(stateSum, b.ClusterID)
 	all = binary.LittleEndian.AppendUint64(all, uint64(b.index()))
 	if b.Term > 1 { // older releases, which have no Term, computed the ID without it
@@ -249,16 +251,16 @@ func (b *Beginning) newID(stateSum []byte, incarnation uint64) uint64 {
 // State is not called. Without one, the member has no state. It votes, but does not campaign until a leader has sent it
 // the state.
 //
-// Unlike with Begin, nothing detects members that start from different states. The caller must give an Index to at most
-// one member of the cluster, and use the directory only after Adopt has succeeded.
-func Adopt(fsys vfs.FS, dir string, b Beginning) error {
+// Unlike with Bootstrap, nothing detects members that start from different states. The caller must give an Index to at
+// most one member of the cluster, and use the directory only after Adopt has succeeded.
+func Adopt(fsys vfs.FS, dir string, b BootstrapData) error {
 	if err := b.adopt(fsys, dir); err != nil {
 		return errorf("balsa: create the data directory %s: %w", dir, err)
 	}
 	return nil
 }
 
-func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
+func (b *BootstrapData) adopt(fsys vfs.FS, dir string) error {
 	if err := errors.Join(fsys.MkdirAll(dir), checkEmpty(fsys, dir)); err != nil {
 		return err
 	}
@@ -266,7 +268,7 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 	if _, err := datadir.Open(fsys, dir, id); err != nil {
 		return err
 	}
-	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
+	if err := datadir.WriteInitialMembers(fsys, dir, b.Members); err != nil {
 		return err
 	}
 	if b.Index == 0 {
@@ -279,7 +281,7 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 }
 
 // writeMetadata writes the snapshot and the WAL of a member whose state machine has the sole copy of the state.
-func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation uint64) error {
+func (b BootstrapData) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation uint64) error {
 	at := Position{b.index(), max(b.Term, 1)}
 	b.ClusterID, b.State, b.Check, b.WithSessions, b.small = cluster, at.Write, nil, false, true
 	if _, err := b.writeState(fsys, fspath.Join(dir, datadir.SnapshotsDir)); err != nil {
@@ -311,7 +313,7 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 			return nil
 		}
 		m := f.Groups[0].Snapshot
-		b := Beginning{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
+		b := BootstrapData{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
 		b.Members, err = raft.DecodeConfiguration(m.Configuration)
 		if err == nil {
 			_, err = b.writeState(fsys, fspath.Join(dir, datadir.SnapshotsDir))
@@ -322,10 +324,11 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 	return filled, err
 }
 
-// Succeed sets the cluster ID of a directory that Begin has just created, and records its previous cluster IDs.
-func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
+// Succeed sets the cluster ID of a directory that Bootstrap has just created, and records its previous cluster IDs.
+func Succeed(fsys vfs.FS, dir string, previous []uint64, cluster uint64) error {
 	return WithDir(fsys, dir, func(o datadir.Manifest) error {
-		o.Former, o.ClusterID = append(o.Former, former[max(0, len(former)+1-datadir.FormerMax):]...), cluster
+		newest := previous[max(0, len(previous)+1-datadir.PreviousIDsMax):]
+		o.PreviousIDs, o.ClusterID = append(o.PreviousIDs, newest...), cluster
 		return o.Write(fsys, dir)
 	})
 }

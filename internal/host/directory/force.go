@@ -80,7 +80,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(DataD
 	if err := origin.Write(fsys, dir, clusterID); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
-	o.Former, o.ClusterID = o.Clusters(), clusterID
+	o.PreviousIDs, o.ClusterID = o.Clusters(), clusterID
 	o.Unfinished, o.Forced = true, true
 	if err := o.Write(fsys, dir); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
@@ -111,9 +111,9 @@ func readSurvivor(fsys vfs.FS, dir string, o datadir.Manifest) (DataDir, error) 
 		return f, f.Groups[0].Incomplete()
 	case !f.hasEntries():
 		return f, errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
-	case len(o.Former) == datadir.FormerMax:
+	case len(o.PreviousIDs) == datadir.PreviousIDsMax:
 		return f, fmt.Errorf("balsa: %s was forced into a new cluster %d times, which is the limit",
-			dir, datadir.FormerMax)
+			dir, datadir.PreviousIDsMax)
 	}
 	return f, nil
 }

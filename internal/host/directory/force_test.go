@@ -20,7 +20,7 @@ func survivor(t *testing.T, voters ...raft.NodeID) string {
 		t.Skip("no directory is known to be the original")
 	}
 	dir := filepath.Join(t.TempDir(), "data")
-	_, err := Begin(vfs.OS(), dir, Beginning{
+	_, err := Bootstrap(vfs.OS(), dir, BootstrapData{
 		Group: 1, ID: 1, ClusterID: 7, Members: raft.NewConfiguration(voters...), Rand: rand.New(rand.NewPCG(1, 1)),
 		State: func(io.Writer) error { return nil },
 	})

@@ -13,7 +13,7 @@ import (
 // A new group may have an empty log, or entries that do not yet record the members or this member's incarnation. A
 // restart would forget a group with an empty log. The others could not vote if they were joined again without the
 // initial members, and a majority of such members would wait forever. So Join stores a record of the group's initial
-// members (Config.KeepFounders).
+// members (Config.KeepInitialMembers).
 //
 // A file for each group would cost two fsyncs. The record is in the WAL instead, as the only entry of a pseudo-group
 // that is never joined:
@@ -22,29 +22,29 @@ import (
 //	state:  term 1, and a vote of all ones
 //	entry:  the group's id u64 | the initial members, as a configuration; none if this host is to be added
 
-const FoundersIDs raft.GroupID = 0xffff << 48
+const InitialMembersIDs raft.GroupID = 0xffff << 48
 
 var recordState = raft.HardState{CurrentTerm: 1, VotedFor: math.MaxUint64}
 
-func FoundersID(of raft.GroupID) raft.GroupID {
-	if id := of | FoundersIDs; id != math.MaxUint64 {
+func InitialMembersID(of raft.GroupID) raft.GroupID {
+	if id := of | InitialMembersIDs; id != math.MaxUint64 {
 		return id
 	}
-	return FoundersIDs
+	return InitialMembersIDs
 }
 
-// IsFounders reports whether a WAL record holds a group's initial members, and not a group.
-func IsFounders(found wal.Recovered) bool {
-	return found.Group >= FoundersIDs && found.HardState == recordState
+// IsInitialMembers reports whether a WAL record holds a group's initial members, and not a group.
+func IsInitialMembers(found wal.Recovered) bool {
+	return found.Group >= InitialMembersIDs && found.HardState == recordState
 }
 
-func FoundersRecord(id raft.GroupID, c raft.Configuration) []byte {
+func InitialMembersRecord(id raft.GroupID, c raft.Configuration) []byte {
 	return raft.AppendConfiguration(binary.LittleEndian.AppendUint64(nil, uint64(id)), c)
 }
 
-// FoundersSave returns the save that writes a record of initial members. As a configuration entry it is in the WAL's
-// summary too.
-func FoundersSave(at raft.GroupID, record []byte) wal.Save {
+// InitialMembersSave returns the save that writes a record of initial members. As a configuration entry it is in the
+// WAL's summary too.
+func InitialMembersSave(at raft.GroupID, record []byte) wal.Save {
 	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryConfiguration, Data: record}
 	return wal.Save{Group: at, HardState: recordState, Entries: []raft.Entry{entry}}
 }
@@ -52,7 +52,7 @@ func FoundersSave(at raft.GroupID, record []byte) wal.Save {
 // readMembersRecord returns the group and the encoded initial members in the record stored under the ID at. The group
 // is zero if there is no record.
 func readMembersRecord(log recoveredLog, at raft.GroupID) (group raft.GroupID, members []byte, _ error) {
-	if found := log.Group(at); !IsFounders(found) || found.FirstIndex != 1 || found.LastIndex != 1 {
+	if found := log.Group(at); !IsInitialMembers(found) || found.FirstIndex != 1 || found.LastIndex != 1 {
 		return 0, nil, nil
 	}
 	es, err := log.Entries(at, 1, 1, 0)
@@ -65,9 +65,9 @@ func readMembersRecord(log recoveredLog, at raft.GroupID) (group raft.GroupID, m
 	return raft.GroupID(binary.LittleEndian.Uint64(es[0].Data)), es[0].Data[8:], nil
 }
 
-// KeptFounders returns a group's stored initial members, and whether it has a record.
-func KeptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, found bool, _ error) {
-	of, members, err := readMembersRecord(log, FoundersID(id))
+// ReadInitialMembers returns a group's stored initial members, and whether it has a record.
+func ReadInitialMembers(log recoveredLog, id raft.GroupID) (c raft.Configuration, found bool, _ error) {
+	of, members, err := readMembersRecord(log, InitialMembersID(id))
 	if err != nil || of == 0 || of != id { // it may belong to another group with the same lower bits
 		return c, false, err
 	}

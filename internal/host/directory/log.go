@@ -115,7 +115,7 @@ func StoredGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.Group
 	ids = snapshots.Groups()
 	var records []raft.GroupID
 	for _, found := range log.Groups() {
-		if IsFounders(found) {
+		if IsInitialMembers(found) {
 			records = append(records, found.Group)
 		} else if found.LastIndex > 0 {
 			ids = append(ids, found.Group)
@@ -125,8 +125,8 @@ func StoredGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.Group
 	// mistaken Join.
 	shadowed := map[raft.GroupID]bool{}
 	for _, id := range ids {
-		if id < FoundersIDs {
-			shadowed[FoundersID(id)] = true
+		if id < InitialMembersIDs {
+			shadowed[InitialMembersID(id)] = true
 		}
 	}
 	for i := 0; i < len(records) && err == nil; i++ {

@@ -62,13 +62,13 @@ func UnfinishedRebuild(fsys vfs.FS, dir string) (string, error) {
 	return "", err
 }
 
-// WithFounders reads the records of initial members from the summary, because they cannot be fetched from a peer.
-type WithFounders struct{ *wal.Salvaged }
+// WithInitialMembers reads the records of initial members from the summary, because they cannot be fetched from a peer.
+type WithInitialMembers struct{ *wal.Salvaged }
 
 // Entries implements EntrySource.
-func (s WithFounders) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
-	if summary := s.Group(g); IsFounders(summary.Recovered) && summary.Members.Index == 1 {
-		return FoundersSave(g, summary.Members.Data).Entries, nil
+func (s WithInitialMembers) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
+	if summary := s.Group(g); IsInitialMembers(summary.Recovered) && summary.Members.Index == 1 {
+		return InitialMembersSave(g, summary.Members.Data).Entries, nil
 	}
 	return s.Salvaged.Entries(g, from, to, bytesMax)
 }

@@ -20,7 +20,7 @@ func noError(t *testing.T, err error) {
 }
 
 func restoreInto(disk *memfs.FS) error {
-	_, err := Begin(disk, "data", Beginning{
+	_, err := Bootstrap(disk, "data", BootstrapData{
 		Group: 1, ID: 1, ClusterID: 7, Members: raft.NewConfiguration(1, 2, 3), Rand: rand.New(rand.NewPCG(1, 1)),
 		State: func(io.Writer) error { return nil },
 	})
@@ -59,7 +59,7 @@ func TestPowerFailureDuringRestore(t *testing.T) {
 		}
 		f, err := ReadDataDir(disk, "data", nil)
 		noError(t, err)
-		initial, err := datadir.Founders(disk, "data", raft.Configuration{})
+		initial, err := datadir.InitialMembers(disk, "data", raft.Configuration{})
 		if err != nil || len(f.Groups) != 1 || len(initial.Members) != 3 {
 			t.Fatalf("%d groups, and the initial members %v (%v)", len(f.Groups), initial, err)
 		}

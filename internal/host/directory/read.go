@@ -49,8 +49,8 @@ func (d GroupData) singleMemberSave(id Identity) wal.Save {
 // DataDir describes the contents of a data directory.
 type DataDir struct {
 	Identity
-	Former []uint64    // its previous cluster IDs, oldest first
-	Groups []GroupData // ascending by ID
+	PreviousIDs []uint64    // its previous cluster IDs, oldest first
+	Groups      []GroupData // ascending by ID
 	// WasForced is set by ForceNewCluster if the last start requested a new cluster too.
 	WasForced bool
 }
@@ -130,7 +130,7 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	if err != nil {
 		return Stored{}, MarkCorrupt(err)
 	}
-	options := snapshot.Options{ClusterID: o.ClusterID, Former: o.Former}
+	options := snapshot.Options{ClusterID: o.ClusterID, PreviousIDs: o.PreviousIDs}
 	snapshots, err := snapshot.Look(fsys, fspath.Join(dir, datadir.SnapshotsDir), options)
 	if err != nil {
 		return Stored{}, errors.Join(err, log.Close())
@@ -146,7 +146,7 @@ func MissingWAL(dir string) error {
 
 // readDir reads a locked data directory.
 func readDir(fsys vfs.FS, dir string, o datadir.Manifest, visit func(*wal.Reader)) (DataDir, error) {
-	f := DataDir{Identity: Identity(o.Identity), Former: o.Former}
+	f := DataDir{Identity: Identity(o.Identity), PreviousIDs: o.PreviousIDs}
 	c, err := OpenStored(fsys, dir, o, nil)
 	if err != nil {
 		return f, err
@@ -165,7 +165,7 @@ func (c Stored) ReadGroups(f *DataDir) error {
 	if err != nil {
 		return err
 	}
-	for _, g := range slices.DeleteFunc(log.Groups(), IsFounders) { // also those that have only a vote
+	for _, g := range slices.DeleteFunc(log.Groups(), IsInitialMembers) { // also those that have only a vote
 		ids = append(ids, g.Group)
 	}
 	removed, rejoined, err := ReadRemoved(c.Fsys, c.Dir)
@@ -188,7 +188,7 @@ func (c Stored) ReadGroups(f *DataDir) error {
 		d, err := readGroup(c.Dir, id, log, snapshots)
 		// The initial members are outdated for a group that had a log here before.
 		if _, back := slices.BinarySearch(rejoined, id); err == nil && !back && len(d.Configuration.Members) == 0 {
-			d.Configuration.Configuration, _, err = KeptFounders(log, id)
+			d.Configuration.Configuration, _, err = ReadInitialMembers(log, id)
 		}
 		if err != nil {
 			return err
@@ -210,7 +210,7 @@ func (c Stored) addHostsGroup(f *DataDir) error {
 	if !slices.ContainsFunc(f.Groups, func(d GroupData) bool { return d.ID >= marked }) {
 		return nil
 	}
-	content, err := datadir.FoundersFile.ReadContent(c.Fsys, c.Dir)
+	content, err := datadir.InitialMembersFile.ReadContent(c.Fsys, c.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -218,10 +218,10 @@ func (c Stored) addHostsGroup(f *DataDir) error {
 		f.Groups = append(f.Groups, GroupData{ID: hosts, Log: raft.LogState{First: 1}})
 	}
 	if d := &f.Groups[len(f.Groups)-1]; err == nil && len(d.Configuration.Members) == 0 {
-		d.Configuration.Configuration, err = datadir.DecodeFounders(content)
+		d.Configuration.Configuration, err = datadir.DecodeInitialMembers(content)
 	}
 	if err != nil {
-		return datadir.FoundersFile.WrapError(c.Dir, err)
+		return datadir.InitialMembersFile.WrapError(c.Dir, err)
 	}
 	return nil
 }

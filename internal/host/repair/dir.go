@@ -134,7 +134,7 @@ func (d *Dir) startRepair() error {
 // isAlone reports whether this member is the only one. An empty configuration means the initial one.
 func (d *Dir) isAlone(c raft.Configuration) bool {
 	if len(c.Members) == 0 {
-		c, _ = datadir.Founders(d.config.FS, d.config.Dir, c)
+		c, _ = datadir.InitialMembers(d.config.FS, d.config.Dir, c)
 	}
 	return len(c.Members) == 1 && c.Members[0].ID == d.config.ID
 }

@@ -19,7 +19,7 @@ func (d *Dir) snapshotMirror() (_ *snapshot.Store, err error) {
 	d.opening.Lock()
 	defer d.opening.Unlock()
 	if d.mirror == nil {
-		options := snapshot.Options{ClusterID: d.host.Identity().ClusterID, Former: d.previousIDs}
+		options := snapshot.Options{ClusterID: d.host.Identity().ClusterID, PreviousIDs: d.previousIDs}
 		d.mirror, err = snapshot.Open(d.config.FS, d.snapshotMirrorDir(), options)
 	}
 	return d.mirror, err

@@ -64,10 +64,10 @@ func (d *Dir) delete(id raft.GroupID) error {
 }
 
 func (d *Dir) removeInitialMembers(id raft.GroupID) error {
-	if _, found, err := directory.KeptFounders(d.log, id); !found {
+	if _, found, err := directory.ReadInitialMembers(d.log, id); !found {
 		return err
 	}
-	return d.log.Remove(directory.FoundersID(id))
+	return d.log.Remove(directory.InitialMembersID(id))
 }
 
 func (d *Dir) deleteSnapshots(id raft.GroupID) error {

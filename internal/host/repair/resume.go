@@ -62,10 +62,10 @@ func (d *Dir) outrunStamps(o wal.Options, seen uint64) error {
 	if err != nil {
 		return err
 	}
-	history, err := datadir.ReadHistory(fsys, d.config.Dir, id)
+	evidence, err := datadir.ReadRevertEvidence(fsys, d.config.Dir, id)
 	if err != nil && !errors.Is(err, datadir.ErrCorrupt) {
 		return err
 	}
-	history.Starts = nil
-	return history.Write(fsys, d.config.Dir, id)
+	evidence.Starts = nil
+	return evidence.Write(fsys, d.config.Dir, id)
 }

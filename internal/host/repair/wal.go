@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/host/directory"
-	"github.com/balsa-raft/balsa/internal/host/history"
+	"github.com/balsa-raft/balsa/internal/host/revert"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/badsector"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
@@ -120,7 +120,7 @@ func (d *Dir) rebuild(o wal.Options, summary string, seen uint64) error {
 	}
 	//mutant:false rebuild-hides-revert
 	if old.Complete {
-		if err := history.EndAt(fsys, d.config.Dir, datadir.Identity(d.host.Identity()), old.Position()); err != nil {
+		if err := revert.EndAt(fsys, d.config.Dir, datadir.Identity(d.host.Identity()), old.Position()); err != nil {
 			return err
 		}
 	}
@@ -167,7 +167,7 @@ func (d *Dir) buildWAL(old *wal.Salvaged, o wal.Options, seen uint64) error {
 	if err != nil {
 		return err
 	}
-	err = directory.CopyLogs(log, directory.WithFounders{Salvaged: old}, logs)
+	err = directory.CopyLogs(log, directory.WithInitialMembers{Salvaged: old}, logs)
 	for i := 0; i < len(logs) && err == nil; i++ {
 		err = log.NoteMembers(logs[i].Group, old.Group(logs[i].Group).Members)
 	}

@@ -21,7 +21,7 @@ func (d *Dir) planRebuild(old *wal.Salvaged) (plans []rebuildPlan, _ error) {
 		_, gone := slices.BinarySearch(removed, summary.Group)
 		switch lost := old.Lost(summary.Group); {
 		case gone:
-		case !directory.IsFounders(summary.Recovered):
+		case !directory.IsInitialMembers(summary.Recovered):
 			plans = append(plans, d.planGroup(summary, lost, old.Complete))
 		case len(lost) == 0 || summary.Members.Index == 1:
 			plans = append(plans, rebuildPlan{Recovered: summary.Recovered})
@@ -60,7 +60,7 @@ func (d *Dir) planGroup(summary wal.Summary, lost []wal.Range, complete bool) re
 }
 
 func (d *Dir) hasPeer(p rebuildPlan) bool {
-	return !directory.IsFounders(p.Recovered) && !d.isAlone(p.tombstone.Members)
+	return !directory.IsInitialMembers(p.Recovered) && !d.isAlone(p.tombstone.Members)
 }
 
 // supersedesLog reports whether a snapshot was received, and a crash came before the log was reset to it.

@@ -59,9 +59,9 @@ type commitPace struct {
 	slow bool          // a commit has been slow, so the rate grows cautiously
 
 	// The current interval.
-	began time.Duration
-	bytes int64
-	late  bool
+	started time.Duration
+	bytes   int64
+	late    bool
 
 	// The entry whose commit is being timed.
 	group   Replica // nil if there is none
@@ -84,7 +84,7 @@ const (
 // use starts or extends pacing.
 func (p *commitPace) use(now time.Duration) {
 	if p.rate == 0 {
-		*p = commitPace{rate: paceStart, began: now}
+		*p = commitPace{rate: paceStart, started: now}
 	}
 	p.used = now
 }
@@ -117,7 +117,7 @@ func (p *commitPace) observe(host Host, now time.Duration) {
 
 // adjust sets the rate at the end of an interval.
 func (p *commitPace) adjust(now time.Duration) {
-	elapsed := now - p.began
+	elapsed := now - p.started
 	if elapsed < PaceInterval {
 		return
 	}
@@ -132,5 +132,5 @@ func (p *commitPace) adjust(now time.Duration) {
 		p.rate = max(p.rate, 2*sent)
 	}
 	p.rate = min(max(p.rate, snapshotBytesPerSecond), paceMax)
-	p.began, p.bytes, p.late = now, 0, false
+	p.started, p.bytes, p.late = now, 0, false
 }

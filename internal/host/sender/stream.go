@@ -127,7 +127,7 @@ func (s *Sender) newest(g *Group, minIndex raft.Index) (*snapshot.Stream, error)
 		return nil, errSmall
 	}
 	file, err := s.config.Snapshots.Stream(meta)
-	if err == nil && file.Former() {
+	if err == nil && file.HasPreviousID() {
 		if g.metadataOnly {
 			return nil, errors.Join(errSmall, file.Close())
 		}

@@ -11,7 +11,7 @@ import (
 //
 //	0 u64 | origin u64 | id u64 | kind u8 | fields of the kind | command
 //
-//	kind 1  registration   SessionsMax u32, OpenMax u32, AnswersMax u32, AnswerBytesMax u64; its index is the ID
+//	kind 1  registration   SessionsMax u32, OpenMax u32, ResponsesMax u32, ResponseBytesMax u64; its index is the ID
 //	kind 2  command        session u64, serial u64, wanted u64; then the command
 //	kind 3  end            session u64
 //	kind 4  version        version u32; it concerns all commands, and not sessions
@@ -96,10 +96,10 @@ func decodeEntry(e *raft.Entry) (s Entry, err error) {
 
 func decodeLimits(f []byte) Limits {
 	return Limits{
-		SessionsMax:    binary.LittleEndian.Uint32(f),
-		OpenMax:        binary.LittleEndian.Uint32(f[4:]),
-		AnswersMax:     binary.LittleEndian.Uint32(f[8:]),
-		AnswerBytesMax: binary.LittleEndian.Uint64(f[12:]),
+		SessionsMax:      binary.LittleEndian.Uint32(f),
+		OpenMax:          binary.LittleEndian.Uint32(f[4:]),
+		ResponsesMax:     binary.LittleEndian.Uint32(f[8:]),
+		ResponseBytesMax: binary.LittleEndian.Uint64(f[12:]),
 	}
 }
 
@@ -125,8 +125,8 @@ func appendLimits(b []byte, l Limits) []byte {
 	l = l.WithDefaults()
 	b = binary.LittleEndian.AppendUint32(b, l.SessionsMax)
 	b = binary.LittleEndian.AppendUint32(b, l.OpenMax)
-	b = binary.LittleEndian.AppendUint32(b, l.AnswersMax)
-	return binary.LittleEndian.AppendUint64(b, l.AnswerBytesMax)
+	b = binary.LittleEndian.AppendUint32(b, l.ResponsesMax)
+	return binary.LittleEndian.AppendUint64(b, l.ResponseBytesMax)
 }
 
 // EncodeEnd returns the data of an entry that closes a session.

@@ -43,7 +43,7 @@ func (t *Table) Recover(k Key, found *Response) {
 	if a == nil || !a.Lost() || found == nil || found.index != k.Index {
 		return
 	}
-	if t.bytes+uint64(len(found.bytes)) > t.limits.AnswerBytesMax {
+	if t.bytes+uint64(len(found.bytes)) > t.limits.ResponseBytesMax {
 		return
 	}
 	a.state, a.bytes = found.state, found.bytes

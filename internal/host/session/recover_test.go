@@ -38,7 +38,7 @@ func FuzzMessage(f *testing.F) {
 // TestRecover: only the response of the same entry replaces a lost one, and only if there is space for it.
 func TestRecover(t *testing.T) {
 	table := NewTable()
-	table.Register(1, Limits{AnswerBytesMax: 16}.WithDefaults())
+	table.Register(1, Limits{ResponseBytesMax: 16}.WithDefaults())
 	_, lost := table.Admit(2, Tag{Session: 1, Serial: 1, Wanted: 1})
 	lost.Lose()
 	for serial := uint64(2); serial <= 9; serial++ {

@@ -17,7 +17,7 @@ import (
 //
 //	magic "BLSs" | format u8 | payload length u64 | payload
 //
-//	payload  = number SessionsMax, OpenMax, AnswersMax, AnswerBytesMax, number of sessions, that many sessions
+//	payload  = number SessionsMax, OpenMax, ResponsesMax, ResponseBytesMax, number of sessions, that many sessions
 //	session  = number id, number wanted, number of responses, that many responses
 //	response = number serial, number index, state byte; with state 1 also number of bytes, bytes
 //
@@ -68,8 +68,8 @@ func (p Pinned) Encode() []byte {
 	b = binary.LittleEndian.AppendUint64(b, 0)
 	b = binary.AppendUvarint(b, uint64(p.limits.SessionsMax))
 	b = binary.AppendUvarint(b, uint64(p.limits.OpenMax))
-	b = binary.AppendUvarint(b, uint64(p.limits.AnswersMax))
-	b = binary.AppendUvarint(b, p.limits.AnswerBytesMax)
+	b = binary.AppendUvarint(b, uint64(p.limits.ResponsesMax))
+	b = binary.AppendUvarint(b, p.limits.ResponseBytesMax)
 	b = binary.AppendUvarint(b, uint64(len(p.sessions)))
 	for _, s := range p.sessions {
 		b = binary.AppendUvarint(b, uint64(s.id))
@@ -147,10 +147,10 @@ func Decode(b []byte) (Table, error) {
 	d := decoder{uvarint.Reader{Rest: b}}
 	t := NewTable()
 	t.limits = Limits{
-		SessionsMax:    uint32(d.Number(1<<32 - 1)),
-		OpenMax:        uint32(d.Number(1<<32 - 1)),
-		AnswersMax:     uint32(d.Number(1<<32 - 1)),
-		AnswerBytesMax: d.Number(1<<64 - 1),
+		SessionsMax:      uint32(d.Number(1<<32 - 1)),
+		OpenMax:          uint32(d.Number(1<<32 - 1)),
+		ResponsesMax:     uint32(d.Number(1<<32 - 1)),
+		ResponseBytesMax: d.Number(1<<64 - 1),
 	}
 	const sessionBytesMin = 3
 	n := d.Count(sessionBytesMin)

@@ -21,10 +21,10 @@ import (
 // Limits bound the table. They are replicated in the log, so that all members use the same ones. host.SessionLimits
 // documents the fields.
 type Limits struct {
-	SessionsMax    uint32
-	OpenMax        uint32
-	AnswersMax     uint32
-	AnswerBytesMax uint64
+	SessionsMax      uint32
+	OpenMax          uint32
+	ResponsesMax     uint32
+	ResponseBytesMax uint64
 }
 
 // OpenMax is the default of Limits.OpenMax.
@@ -38,12 +38,12 @@ func (l Limits) WithDefaults() Limits {
 	if l.OpenMax == 0 {
 		l.OpenMax = OpenMax
 	}
-	if l.AnswersMax == 0 {
-		l.AnswersMax = 1 << 18
+	if l.ResponsesMax == 0 {
+		l.ResponsesMax = 1 << 18
 	}
-	l.AnswersMax = max(l.AnswersMax, l.OpenMax)
-	if l.AnswerBytesMax == 0 {
-		l.AnswerBytesMax = 64 << 20
+	l.ResponsesMax = max(l.ResponsesMax, l.OpenMax)
+	if l.ResponseBytesMax == 0 {
+		l.ResponseBytesMax = 64 << 20
 	}
 	return l
 }
@@ -120,7 +120,7 @@ func (t *Table) Register(id raft.Index, l Limits) Verdict {
 	}
 	t.limits = l
 	for len(t.byID) > 0 &&
-		(uint64(len(t.byID)) >= uint64(l.SessionsMax) || uint64(t.responses) > uint64(l.AnswersMax)) {
+		(uint64(len(t.byID)) >= uint64(l.SessionsMax) || uint64(t.responses) > uint64(l.ResponsesMax)) {
 		t.evict(t.oldest)
 	}
 	t.add(&session{id: id})
@@ -220,7 +220,7 @@ func (t *Table) Admit(i raft.Index, c Tag) (Verdict, *Response) {
 	}
 	a := &Response{serial: c.Serial, index: i}
 	s.responses = slices.Insert(s.responses, n, a)
-	for t.responses++; uint64(t.responses) > uint64(t.limits.AnswersMax) && t.oldest != s; {
+	for t.responses++; uint64(t.responses) > uint64(t.limits.ResponsesMax) && t.oldest != s; {
 		t.evict(t.oldest)
 	}
 	return Apply, a
@@ -258,13 +258,13 @@ func (t *Table) Store(a *Response) {
 	if a.evicted || a.state != responseKept {
 		return // nothing to store: only a pending local proposal may still need it
 	}
-	if uint64(len(a.bytes)) > t.limits.AnswerBytesMax/8 {
+	if uint64(len(a.bytes)) > t.limits.ResponseBytesMax/8 {
 		a.Lose()
 		return
 	}
 	t.bytes += uint64(len(a.bytes))
 	t.order = append(t.order, a)
-	for t.bytes > t.limits.AnswerBytesMax {
+	for t.bytes > t.limits.ResponseBytesMax {
 		must.Be1(len(t.order) > 0, "%d bytes of responses are counted, so the eviction list must not be empty", t.bytes)
 		if oldest := t.order[0]; !oldest.evicted {
 			t.bytes -= uint64(len(oldest.bytes))

@@ -20,7 +20,7 @@ func TestSessionTable(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		limits := Limits{
 			SessionsMax: 1 + r.Uint32N(4), OpenMax: 1 + r.Uint32N(4),
-			AnswersMax: 4 + r.Uint32N(8), AnswerBytesMax: uint64(r.IntN(500)),
+			ResponsesMax: 4 + r.Uint32N(8), ResponseBytesMax: uint64(r.IntN(500)),
 		}
 		table, plain := NewTable(), plainTable{limits: limits}
 		for i := raft.Index(1); i <= 200; i++ {
@@ -78,7 +78,7 @@ func (t *Table) check(test *testing.T) {
 			size += uint64(len(a.bytes))
 		}
 	}
-	if n != len(t.byID) || responses != t.responses || size != t.bytes || size > t.limits.AnswerBytesMax {
+	if n != len(t.byID) || responses != t.responses || size != t.bytes || size > t.limits.ResponseBytesMax {
 		test.Fatalf("%d sessions, %d responses, %d bytes; the counters are %d, %d and %d",
 			n, responses, size, len(t.byID), t.responses, t.bytes)
 	}
@@ -141,7 +141,7 @@ func (p *plainTable) Admit(i raft.Index, c Tag) Verdict {
 		return WindowFull
 	}
 	s.applied[c.Serial] = i
-	for p.responses() > int(p.limits.AnswersMax) && p.sessions[0] != s {
+	for p.responses() > int(p.limits.ResponsesMax) && p.sessions[0] != s {
 		p.sessions = p.sessions[1:]
 	}
 	return Apply

@@ -95,7 +95,7 @@ type factsOwner struct {
 }
 
 func factsOwnerOf(m Manifest) factsOwner {
-	return factsOwner{m.ClusterID, m.Incarnation, len(m.Former)}
+	return factsOwner{m.ClusterID, m.Incarnation, len(m.PreviousIDs)}
 }
 
 // ReadFacts returns the facts of the member in dir. They are zero if it has recorded none, or dir has no member. The

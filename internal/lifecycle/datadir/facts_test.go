@@ -44,10 +44,10 @@ func TestFactsAreVoid(t *testing.T) {
 			return identityFile.Write(d, "data", Identity{ClusterID: 1, Member: 2, Incarnation: 4}.body())
 		}, true},
 		"a forced new cluster": {func(d *memfs.FS) error {
-			return Manifest{Identity: Identity{5, 2, 3}, Former: []uint64{1}}.Write(d, "data")
+			return Manifest{Identity: Identity{5, 2, 3}, PreviousIDs: []uint64{1}}.Write(d, "data")
 		}, true},
 		"a restore with the same IDs": {func(d *memfs.FS) error {
-			return Manifest{Identity: factsMember, Former: []uint64{1}}.Write(d, "data")
+			return Manifest{Identity: factsMember, PreviousIDs: []uint64{1}}.Write(d, "data")
 		}, true},
 		"the member is moved aside": {func(d *memfs.FS) error { return identityFile.Remove(d, "data") }, true},
 	} {

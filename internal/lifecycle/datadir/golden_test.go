@@ -24,7 +24,7 @@ func TestGoldenFiles(t *testing.T) {
 		{"identity", identityFile.Encode(identity.body()),
 			"42414c5341494431887766554433221103000000000000001032547698badcfe9d0145ee"},
 		{"identity of a new cluster",
-			manifestFile.Encode(Manifest{Identity: identity, Former: []uint64{7}, Unfinished: true}.body()),
+			manifestFile.Encode(Manifest{Identity: identity, PreviousIDs: []uint64{7}, Unfinished: true}.body()),
 			"42414c5341494432887766554433221103000000000000001032547698badcfe01000000010000000700000000000000aa6414b6"},
 		{"promise", promiseFile.Encode(u64(uint64(time.Second))), "42414c534150523100ca9a3b00000000896696ba"},
 		{"original", originalFile.Encode(fingerprint{1, 2, 3, 4, 5, osfile.FileID{Inode: 6, Born: 7}}.body()),
@@ -49,9 +49,9 @@ func TestGoldenFiles(t *testing.T) {
 func TestManifest(t *testing.T) {
 	identity := Identity{ClusterID: 9, Member: 3, Incarnation: 5}
 	for _, m := range []Manifest{
-		{Identity: identity, Former: []uint64{7}},
-		{Identity: identity, Former: []uint64{7, 8}, Unfinished: true, Forced: true},
-		{Identity: identity, Former: make([]uint64, FormerMax), Forced: true},
+		{Identity: identity, PreviousIDs: []uint64{7}},
+		{Identity: identity, PreviousIDs: []uint64{7, 8}, Unfinished: true, Forced: true},
+		{Identity: identity, PreviousIDs: make([]uint64, PreviousIDsMax), Forced: true},
 	} {
 		b := manifestFile.Encode(m.body())
 		if got, err := decodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {

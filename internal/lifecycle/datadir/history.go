@@ -21,9 +21,10 @@ var (
 	}
 )
 
-// History is a member's state outside its WAL for revert detection. Losing it weakens the detection of a revert, and of
-// a lost WAL.
-type History struct {
+// RevertEvidence is the content of the file "history": what a member keeps outside its WAL so that it and its peers can
+// detect a directory that was reverted to an older copy. Package internal/host/revert has the rules. Losing it weakens
+// the detection of a revert, and of a lost WAL.
+type RevertEvidence struct {
 	Starts  []Start     // oldest first
 	Peers   []PeerStamp // in the order of their first stamps
 	Commits []Commit    // ascending by group
@@ -75,21 +76,23 @@ type LostWrite struct {
 	Committed raft.Index
 }
 
-// ReadHistory returns the history in dir. It is empty if there is none, or on an error.
-func ReadHistory(fsys vfs.FS, dir string, id Identity) (History, error) {
-	return readLists(&historyFile, fsys, dir, id, decodeHistory)
+// ReadRevertEvidence returns the evidence in dir. It is empty if there is none, or on an error.
+func ReadRevertEvidence(fsys vfs.FS, dir string, id Identity) (RevertEvidence, error) {
+	return readLists(&historyFile, fsys, dir, id, decodeRevertEvidence)
 }
 
-func decodeHistory(r *listReader) History {
-	return History{nextList[Start](r), nextList[PeerStamp](r), nextList[Commit](r), nextList[lineage.Fingerprint](r)}
+func decodeRevertEvidence(r *listReader) RevertEvidence {
+	return RevertEvidence{
+		nextList[Start](r), nextList[PeerStamp](r), nextList[Commit](r), nextList[lineage.Fingerprint](r),
+	}
 }
 
-// Write durably replaces the history in dir.
-func (h History) Write(fsys vfs.FS, dir string, id Identity) error {
+// Write durably replaces the evidence in dir.
+func (h RevertEvidence) Write(fsys vfs.FS, dir string, id Identity) error {
 	return historyFile.Write(fsys, dir, h.appendTo(id.body()))
 }
 
-func (h History) appendTo(b []byte) []byte {
+func (h RevertEvidence) appendTo(b []byte) []byte {
 	b = appendList(appendList(b, h.Starts), h.Peers)
 	return appendList(appendList(b, h.Commits), h.Fingerprints)
 }

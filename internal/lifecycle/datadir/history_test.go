@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	someHistory = History{
+	someHistory = RevertEvidence{
 		[]Start{{1, 2}}, []PeerStamp{{3, 4, stamp.Stamp{Position: 5, Start: 6}}}, []Commit{{7, 8, 9, 10}},
 		[]lineage.Fingerprint{{Group: 7, Term: 1, Index: 2, Sum: 3}},
 	}
@@ -38,7 +38,7 @@ func FuzzHistory(f *testing.F) {
 	f.Add(someStopped.appendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := listReader{rest: b}
-		if h := decodeHistory(&r); r.isDone() && !bytes.Equal(h.appendTo(nil), b) {
+		if h := decodeRevertEvidence(&r); r.isDone() && !bytes.Equal(h.appendTo(nil), b) {
 			t.Errorf("%x is read as %v", b, h)
 		}
 		r = listReader{rest: b}

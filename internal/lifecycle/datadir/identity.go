@@ -60,7 +60,7 @@ func Open(fsys vfs.FS, dir string, want Identity) (Manifest, error) {
 		return Manifest{Identity: want}, identityFile.Write(fsys, dir, want.body())
 	case err != nil:
 		return m, err
-	case m.ClusterID != want.ClusterID && !slices.Contains(m.Former, want.ClusterID):
+	case m.ClusterID != want.ClusterID && !slices.Contains(m.PreviousIDs, want.ClusterID):
 		return m, fmt.Errorf("balsa: %s belongs to cluster %x, not to %x: set the members and the cluster ID "+
 			"or token that it was created with, or use another data directory. The initial members never change: "+
 			`to add one, call Node.AddMember or run "balsa members add", and start the new one with Config.Join`,

@@ -8,41 +8,42 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// FoundersFile has the cluster's initial configuration, encoded as in a log entry. No log has that configuration until
-// the first leader appends it. The file keeps it until then, so that a restart may omit it, or give other addresses.
-var FoundersFile = File{
+// InitialMembersFile has the cluster's initial configuration, encoded as in a log entry. No log has that configuration
+// until the first leader appends it. The file keeps it until then, so that a restart may omit it, or give other
+// addresses.
+var InitialMembersFile = File{
 	Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true,
 }
 
-// Founders returns the initial configuration: given or, if that is empty, the stored one, which may be empty too. It
-// stores the first one that is given.
-func Founders(fsys vfs.FS, dir string, given raft.Configuration) (raft.Configuration, error) {
-	content, err := FoundersFile.ReadContent(fsys, dir)
+// InitialMembers returns the initial configuration: given or, if that is empty, the stored one, which may be empty too.
+// It stores the first one that is given.
+func InitialMembers(fsys vfs.FS, dir string, given raft.Configuration) (raft.Configuration, error) {
+	content, err := InitialMembersFile.ReadContent(fsys, dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && len(given.Members) == 0:
 		return given, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return given, WriteFounders(fsys, dir, given)
+		return given, WriteInitialMembers(fsys, dir, given)
 	case err != nil:
 		return given, err
 	case len(given.Members) > 0:
 		return given, nil // its addresses are newer
 	}
-	stored, err := DecodeFounders(content)
+	stored, err := DecodeInitialMembers(content)
 	if err != nil {
-		return given, FoundersFile.WrapError(dir, err)
+		return given, InitialMembersFile.WrapError(dir, err)
 	}
 	return stored, nil
 }
 
-// WriteFounders replaces FoundersFile in dir.
-func WriteFounders(fsys vfs.FS, dir string, c raft.Configuration) error {
-	return FoundersFile.Write(fsys, dir, raft.AppendConfiguration(nil, c))
+// WriteInitialMembers replaces InitialMembersFile in dir.
+func WriteInitialMembers(fsys vfs.FS, dir string, c raft.Configuration) error {
+	return InitialMembersFile.Write(fsys, dir, raft.AppendConfiguration(nil, c))
 }
 
-// DecodeFounders decodes the content of FoundersFile.
-func DecodeFounders(content []byte) (c raft.Configuration, err error) {
-	body, err := FoundersFile.decode(content)
+// DecodeInitialMembers decodes the content of InitialMembersFile.
+func DecodeInitialMembers(content []byte) (c raft.Configuration, err error) {
+	body, err := InitialMembersFile.decode(content)
 	if err != nil {
 		return c, err
 	}

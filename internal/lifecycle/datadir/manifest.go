@@ -14,9 +14,9 @@ import (
 // version 2.
 type Manifest struct {
 	Identity
-	// Former are the directory's previous cluster IDs, oldest first. Its snapshots may carry them, and so may the
+	// PreviousIDs are the directory's previous cluster IDs, oldest first. Its snapshots may carry them, and so may the
 	// configuration that it is opened with.
-	Former []uint64
+	PreviousIDs []uint64
 	// Unfinished: the directory was forced to be a new cluster, but its log does not have the single-member
 	// configuration yet. Every start completes that first.
 	Unfinished bool
@@ -34,13 +34,14 @@ var ErrPartialRestore = errors.New("the directory is only partially restored, be
 // manifestFile is version 2 of the identity file: the fields of version 1, flags u32, number of previous cluster IDs
 // u32, their IDs u64 each.
 var manifestFile = File{
-	Name: IdentityName, Noun: "an identity", Magic: "BALSAID2", BodyBytes: manifestBytes + 8*FormerMax, Varies: true,
+	Name: IdentityName, Noun: "an identity", Magic: "BALSAID2",
+	BodyBytes: manifestBytes + 8*PreviousIDsMax, Varies: true,
 }
 
 const (
 	manifestBytes = identityBytes + 2*4 // without the previous cluster IDs
-	// FormerMax bounds the previous cluster IDs of a directory.
-	FormerMax = 1000
+	// PreviousIDsMax bounds the previous cluster IDs of a directory.
+	PreviousIDsMax = 1000
 
 	flagUnfinished, flagForced, flagRestoring = 1, 2, 4 // flags
 )
@@ -57,8 +58,8 @@ func (m Manifest) body() []byte {
 		flags |= flagRestoring
 	}
 	b := binary.LittleEndian.AppendUint32(m.Identity.body(), flags)
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.Former)))
-	for _, id := range m.Former {
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.PreviousIDs)))
+	for _, id := range m.PreviousIDs {
 		b = binary.LittleEndian.AppendUint64(b, id)
 	}
 	return b
@@ -81,14 +82,14 @@ func decodeManifest(content []byte) (m Manifest, err error) {
 	flags, count := le.Uint32(body[identityBytes:]), le.Uint32(body[identityBytes+4:])
 	previous := body[manifestBytes:]
 	known := flags <= flagUnfinished|flagForced|flagRestoring
-	hasValidCount := count > 0 && count <= FormerMax && uint64(len(previous)) == 8*uint64(count)
+	hasValidCount := count > 0 && count <= PreviousIDsMax && uint64(len(previous)) == 8*uint64(count)
 	if !known || !hasValidCount {
 		return m, fmt.Errorf("it is not an identity file of this version: flags %x, %d former clusters", flags, count)
 	}
 	m.Identity = identityOf(body)
 	m.Unfinished, m.Forced, m.Restoring = flags&flagUnfinished != 0, flags&flagForced != 0, flags&flagRestoring != 0
 	for ; len(previous) > 0; previous = previous[8:] {
-		m.Former = append(m.Former, le.Uint64(previous))
+		m.PreviousIDs = append(m.PreviousIDs, le.Uint64(previous))
 	}
 	return m, nil
 }
@@ -116,4 +117,4 @@ func (m Manifest) Write(fsys vfs.FS, dir string) error {
 }
 
 // Clusters returns the IDs of the previous clusters and of the current one.
-func (m Manifest) Clusters() []uint64 { return append(slices.Clone(m.Former), m.ClusterID) }
+func (m Manifest) Clusters() []uint64 { return append(slices.Clone(m.PreviousIDs), m.ClusterID) }

@@ -74,7 +74,7 @@ func (s *State) detectOverwrite(fsys vfs.FS, dataDir string) error {
 // detectIncompleteRestore keeps a restore whose snapshot was not copied from starting as an empty cluster. Only a
 // restore has previous cluster IDs before its first start, and only one that is Replacing gets its state from a peer.
 func (s *State) detectIncompleteRestore(fsys vfs.FS) error {
-	if s.Kind != Usable || len(s.Former) == 0 || s.Replacing || !IsUnstarted(fsys, s.Dir) {
+	if s.Kind != Usable || len(s.PreviousIDs) == 0 || s.Replacing || !IsUnstarted(fsys, s.Dir) {
 		return nil
 	}
 	has, err := hasFile(fsys, s.Dir, Snapshots)

@@ -39,7 +39,8 @@ func newCopied(t *testing.T) copied {
 	d.write(restoredSnapshot, restoredContent)
 	d.write(restoredStore, "restored")
 	d.write("store/store-2/another", "restored")
-	check(t, Manifest{Identity: restoredID, Former: []uint64{1}}.Write(d, copiedDir), ListRestoredFiles(d, copiedDir))
+	check(t, Manifest{Identity: restoredID, PreviousIDs: []uint64{1}}.Write(d, copiedDir), ListRestoredFiles(d,
+		copiedDir))
 	return d
 }
 
@@ -59,7 +60,7 @@ func (d copied) remove(name string) { check(d.t, d.Remove(fspath.Join(copiedDir,
 // ranAs adds the files that a start leaves.
 func (d copied) ranAs(id Identity) {
 	d.write(displacedSegment, "written")
-	check(d.t, epochFile.Write(d, copiedDir, u64(5)), History{}.Write(d, copiedDir, id))
+	check(d.t, epochFile.Write(d, copiedDir, u64(5)), RevertEvidence{}.Write(d, copiedDir, id))
 }
 
 func detect(fsys vfs.FS) (State, error) {
@@ -109,7 +110,7 @@ func TestRestoreOverAMember(t *testing.T) {
 			check(t, ownerFile.Write(d, fspath.Join(copiedDir, StoreDir), displacedID.body()))
 		}, Swapped},
 		"the identity was not copied": {over(func(d copied) {
-			check(t, Manifest{Identity: displacedID, Former: []uint64{7}}.Write(d, copiedDir))
+			check(t, Manifest{Identity: displacedID, PreviousIDs: []uint64{7}}.Write(d, copiedDir))
 		}), Mixed},
 		"it has run, and was copied again": {func(d copied) {
 			d.ranAs(restoredID)

@@ -4,7 +4,7 @@ import "github.com/balsa-raft/balsa/internal/protocol/lineage"
 
 // Record returns what a directory's files other than the log say about its history.
 func (s State) Record() lineage.Record {
-	r := lineage.Record{Cluster: s.ClusterID, Previous: s.Former, Member: s.Member, Incarnation: s.Incarnation}
+	r := lineage.Record{Cluster: s.ClusterID, Previous: s.PreviousIDs, Member: s.Member, Incarnation: s.Incarnation}
 	if o := s.Origin; o.Kind == Migrated {
 		r.Migration = lineage.Migration{Index: o.Index, Term: o.Term, Revision: o.Revision}
 	}

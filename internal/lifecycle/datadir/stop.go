@@ -54,7 +54,7 @@ func readStop(fsys vfs.FS, dir string, m Manifest) (s Stop, failed error) {
 	if body, err := FenceFile.Read(fsys, dir); ok(err) && le.Uint64(body) == m.ClusterID {
 		s.Successor = le.Uint64(body[8:])
 	}
-	if body, err := AloneFile.Read(fsys, dir); ok(err) && len(m.Former) == 0 { // a new cluster has a unique ID
+	if body, err := AloneFile.Read(fsys, dir); ok(err) && len(m.PreviousIDs) == 0 { // a new cluster has a unique ID
 		s.Witness = raft.NodeID(le.Uint64(body))
 	}
 	return s, failed

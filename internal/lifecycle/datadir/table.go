@@ -91,7 +91,10 @@ var table = []Entry{
 
 	{Name: epochFile.Name, file: &epochFile, Mirror: HealedByHost, IfCorrupt: Fatal, evidence: ofMember},
 	{Name: promiseFile.Name, file: &promiseFile, Mirror: HealedByHost, IfCorrupt: Fatal, evidence: ofMember},
-	{Name: FoundersFile.Name, file: &FoundersFile, Mirror: HealedByHost, IfCorrupt: FatalIfNeeded, evidence: ofMember},
+	{
+		Name: InitialMembersFile.Name, file: &InitialMembersFile,
+		Mirror: HealedByHost, IfCorrupt: FatalIfNeeded, evidence: ofMember,
+	},
 	{Name: AloneFile.Name, file: &AloneFile, Mirror: HealedByHost, VoidAfter: NewCluster, IfCorrupt: Fatal,
 		evidence: ofMember},
 	{Name: FenceFile.Name, file: &FenceFile, VoidAfter: NewCluster, IfCorrupt: Fatal, evidence: ofMember},

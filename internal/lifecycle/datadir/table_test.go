@@ -107,8 +107,8 @@ func countingFiles(t *testing.T, fsys vfs.FS, dir string, id Identity) map[strin
 	founders := raft.Configuration{Members: []raft.Member{{ID: 1, Suffrage: raft.Voter}}}
 	_, errEpoch := NextEpoch(fsys, dir, 1)
 	_, errPromise := LongestPromise(fsys, dir, time.Second)
-	check(t, errEpoch, errPromise, WriteFounders(fsys, dir, founders), AloneFile.Write(fsys, dir, u64(7)),
-		Fence(fsys, dir, id.ClusterID, 7), History{Starts: []Start{{}}}.Write(fsys, dir, id),
+	check(t, errEpoch, errPromise, WriteInitialMembers(fsys, dir, founders), AloneFile.Write(fsys, dir, u64(7)),
+		Fence(fsys, dir, id.ClusterID, 7), RevertEvidence{Starts: []Start{{}}}.Write(fsys, dir, id),
 		Stopped{Reverts: []Revert{{}}}.Write(fsys, dir, id), Origin{Kind: Migrated}.Write(fsys, dir, id.ClusterID),
 		Served{Revision: 7}.Write(fsys, dir), RecordRelease(fsys, dir), WritePeerKey(fsys, dir, PeerKey{}),
 		TokenKeysOwner{Cluster: id.ClusterID}.Write(fsys, dir, []byte("keys")), Forced{From: 7}.Write(fsys, dir),
@@ -125,14 +125,17 @@ func countingFiles(t *testing.T, fsys vfs.FS, dir string, id Identity) map[strin
 		factsName:        func(s State) bool { return s.Facts.BackedUp != nil },
 		promiseFile.Name: func(State) bool { d, _ := readPromise(fsys, dir); return d != 0 },
 		peerKeyName:      func(State) bool { _, isFound, _ := ReadPeerKey(fsys, dir); return isFound },
-		historyFile.Name: func(s State) bool { h, _ := ReadHistory(fsys, dir, s.Identity); return h.Starts != nil },
+		historyFile.Name: func(s State) bool {
+			e, _ := ReadRevertEvidence(fsys, dir, s.Identity)
+			return e.Starts != nil
+		},
 		revisionAgesName: func(s State) bool { ages, _ := ReadRevisionAges(fsys, dir, s.Identity); return ages != nil },
 		TokenKeysName: func(s State) bool {
 			keys, _ := TokenKeysOwner{Cluster: s.ClusterID}.Read(fsys, dir)
 			return keys != nil
 		},
-		FoundersFile.Name: func(State) bool {
-			c, _ := Founders(fsys, dir, raft.Configuration{})
+		InitialMembersFile.Name: func(State) bool {
+			c, _ := InitialMembers(fsys, dir, raft.Configuration{})
 			return len(c.Members) > 0
 		},
 	}
@@ -150,7 +153,7 @@ func TestTableSaysWhatIsVoid(t *testing.T) {
 		NextStart:      func(dir string) error { _, err := NextEpoch(fsys, dir, 1); return err },
 		NewIncarnation: func(dir string) error { return identityFile.Write(fsys, dir, Identity{1, 2, 4}.body()) },
 		NewCluster: func(dir string) error {
-			return Manifest{Identity: Identity{5, 2, 3}, Former: []uint64{1}}.Write(fsys, dir)
+			return Manifest{Identity: Identity{5, 2, 3}, PreviousIDs: []uint64{1}}.Write(fsys, dir)
 		},
 	} {
 		dir := t.TempDir()

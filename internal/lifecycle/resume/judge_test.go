@@ -50,14 +50,15 @@ func (l testLog) Entries(_ raft.GroupID, i, _ raft.Index, _ uint64) ([]raft.Entr
 // report has the fingerprints of the compacted entries in its history, as a member's has.
 func (l testLog) report(member raft.NodeID, c raft.Configuration) Report {
 	id := datadir.Identity{ClusterID: 1, Member: member, Incarnation: 1}
-	applied, _ := NewReport(id, testLog{entries: l.entries[:min(l.compacted+1, len(l.entries))]}, c, datadir.History{})
-	var history datadir.History
+	appliedLog := testLog{entries: l.entries[:min(l.compacted+1, len(l.entries))]}
+	applied, _ := NewReport(id, appliedLog, c, datadir.RevertEvidence{})
+	var evidence datadir.RevertEvidence
 	for _, f := range applied.Fingerprints {
 		if f.Sum != 0 && l.compacted > 0 {
-			history.Fingerprints = append(history.Fingerprints, f)
+			evidence.Fingerprints = append(evidence.Fingerprints, f)
 		}
 	}
-	r, _ := NewReport(id, l, c, history)
+	r, _ := NewReport(id, l, c, evidence)
 	return r
 }
 
@@ -228,7 +229,8 @@ func configurationOf(sets [][]raft.NodeID) (c raft.Configuration) {
 
 func TestOtherResponseIsNoReport(t *testing.T) {
 	for _, response := range []string{
-		string(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told})), "", `{"Term":`, "HTTP/1.1 503 Unavailable",
+		string(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: wire.QueryResult})), "", `{"Term":`,
+		"HTTP/1.1 503 Unavailable",
 	} {
 		if _, err := ReadReport(strings.NewReader(response)); err == nil {
 			t.Errorf("%q is read as a report", response)

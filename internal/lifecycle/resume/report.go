@@ -53,13 +53,13 @@ const (
 )
 
 // NewReport describes a log. The fingerprints in history cover its compacted part, but may be seconds old.
-func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datadir.History) (Report, error) {
+func NewReport(id datadir.Identity, log Log, c raft.Configuration, evidence datadir.RevertEvidence) (Report, error) {
 	state := log.Group(Group)
 	r := Report{
-		Identity: id, Term: state.HardState.CurrentTerm, Last: EndOf(state), Stamps: history.Peers,
-		Configuration: raft.AppendConfiguration(nil, c), Fingerprints: slices.Clone(history.Fingerprints),
+		Identity: id, Term: state.HardState.CurrentTerm, Last: EndOf(state), Stamps: evidence.Peers,
+		Configuration: raft.AppendConfiguration(nil, c), Fingerprints: slices.Clone(evidence.Fingerprints),
 	}
-	for _, commit := range history.Commits {
+	for _, commit := range evidence.Commits {
 		if commit.Group == Group {
 			r.Committed = lineage.Position{Term: commit.Term, Index: commit.Index}
 		}

@@ -37,7 +37,7 @@ func (l votedLog) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) 
 }
 
 func fullReport(t *testing.T) Report {
-	history := datadir.History{
+	evidence := datadir.RevertEvidence{
 		Peers: []datadir.PeerStamp{{Peer: 2, Incarnation: 21}},
 		Commits: []datadir.Commit{
 			{Group: Group - 1, Index: 11, Term: 12, KnownIn: 13},
@@ -47,17 +47,17 @@ func fullReport(t *testing.T) Report {
 		Fingerprints: []lineage.Fingerprint{{Group: Group, Term: 1, Index: 1, Sum: lineage.SumNoop}},
 	}
 	id := datadir.Identity{ClusterID: 7, Member: 8, Incarnation: 9}
-	r, err := NewReport(id, votedLog{testLog: testLog{"aaabbcc", 2}}, raft.NewConfiguration(2, 8), history)
+	r, err := NewReport(id, votedLog{testLog: testLog{"aaabbcc", 2}}, raft.NewConfiguration(2, 8), evidence)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := Report{
 		Identity: id, Term: 40,
 		Last: lineage.Position{Term: 3, Index: 7}, Committed: lineage.Position{Term: 2, Index: 4},
-		Configuration: raft.AppendConfiguration(nil, raft.NewConfiguration(2, 8)), Stamps: history.Peers,
+		Configuration: raft.AppendConfiguration(nil, raft.NewConfiguration(2, 8)), Stamps: evidence.Peers,
 		Fingerprints: r.Fingerprints,
 	}
-	if !reflect.DeepEqual(r, want) || !slices.Contains(r.Fingerprints, history.Fingerprints[0]) {
+	if !reflect.DeepEqual(r, want) || !slices.Contains(r.Fingerprints, evidence.Fingerprints[0]) {
 		t.Fatalf("got %+v\nwant %+v", r, want)
 	}
 	return r
@@ -76,7 +76,7 @@ func TestReportRoundTrip(t *testing.T) {
 // TestReportHasTheEndsOfEachTerm, and only true positions. A peer finds a fork only where it has one to compare.
 func TestReportHasTheEndsOfEachTerm(t *testing.T) {
 	for _, l := range allLogs() {
-		r, err := NewReport(datadir.Identity{}, votedLog{testLog: l}, raft.Configuration{}, datadir.History{})
+		r, err := NewReport(datadir.Identity{}, votedLog{testLog: l}, raft.Configuration{}, datadir.RevertEvidence{})
 		if err != nil {
 			t.Fatalf("%v: %v", l, err)
 		}
@@ -101,7 +101,8 @@ func TestReportHasTheEndsOfEachTerm(t *testing.T) {
 func TestReportOfUnreadableLog(t *testing.T) {
 	for i := raft.Index(1); i <= 6; i++ {
 		log := votedLog{testLog{entries: "aabbcc"}, i}
-		if _, err := NewReport(datadir.Identity{}, log, raft.Configuration{}, datadir.History{}); err != errUnreadable {
+		_, err := NewReport(datadir.Identity{}, log, raft.Configuration{}, datadir.RevertEvidence{})
+		if err != errUnreadable {
 			t.Errorf("entry %d is unreadable: got %v", i, err)
 		}
 	}
@@ -124,7 +125,7 @@ func (manyTerms) Entries(_ raft.GroupID, i, _ raft.Index, _ uint64) ([]raft.Entr
 
 func TestReportHasTheNewestTerms(t *testing.T) {
 	const n = 3 * termsMax
-	r, err := NewReport(datadir.Identity{}, manyTerms(n), raft.Configuration{}, datadir.History{})
+	r, err := NewReport(datadir.Identity{}, manyTerms(n), raft.Configuration{}, datadir.RevertEvidence{})
 	noops := slices.DeleteFunc(r.Fingerprints, func(f lineage.Fingerprint) bool { return f.Sum != lineage.SumNoop })
 	if err != nil || len(noops) != termsMax || noops[0].Term != n-termsMax+1 {
 		t.Errorf("got %v, %v", noops, err)

@@ -19,11 +19,11 @@ type Attempt struct {
 	// Settings may be changed between steps.
 	Settings Settings
 
-	fs        vfs.FS
-	locked    *datadir.Locked // during a step
-	needsLock bool            // in the next step
-	hasBegun  bool
-	hasWaited bool
+	fs         vfs.FS
+	locked     *datadir.Locked // during a step
+	needsLock  bool            // in the next step
+	hasStarted bool
+	hasWaited  bool
 
 	known findings
 	// isFirstStart stays false once the directory has shown this release, because a replacement empties it.
@@ -53,9 +53,9 @@ func NewAttempt(fsys vfs.FS, settings Settings) *Attempt {
 // Lock locks the member directory, if the previous step has decided on an action that needs that. The first step locks
 // it too, so that a second process fails before it asks any peer.
 func (a *Attempt) Lock(memberDir string) (err error) {
-	if !a.hasBegun {
+	if !a.hasStarted {
 		// Nobody uses a directory that has no lock file, and a start that is rejected there must not create one.
-		a.hasBegun, a.needsLock = true, datadir.HasLockFile(a.fs, memberDir)
+		a.hasStarted, a.needsLock = true, datadir.HasLockFile(a.fs, memberDir)
 	}
 	if a.needsLock {
 		a.locked, err = datadir.Acquire(a.fs, memberDir)

@@ -75,7 +75,7 @@ func Take(ctx context.Context, c Config, own Own, addresses []string) Survey {
 	var queries sync.WaitGroup
 	for i, address := range addresses {
 		// The timeout is for each exchange, because a peer of 0.8.0 needs several.
-		peer := peerquery.Peer(func(form string) (wire.Answer, error) {
+		peer := peerquery.Peer(func(form string) (wire.HelloReply, error) {
 			ctx, cancel := context.WithTimeout(ctx, c.Patience.timeout(c.RTT))
 			defer cancel()
 			return peerquery.At(ctx, c.Transport, address)(form)

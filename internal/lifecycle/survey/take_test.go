@@ -14,13 +14,13 @@ import (
 // distant has a server at each address, which responds after a delay.
 type distant map[string]time.Duration
 
-func (d distant) Ask(ctx context.Context, address, form string) (wire.Answer, error) {
+func (d distant) Ask(ctx context.Context, address, form string) (wire.HelloReply, error) {
 	select {
 	case <-time.After(d[address]):
 		a, _ := peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, form)
 		return a, nil
 	case <-ctx.Done():
-		return wire.Answer{}, ctx.Err()
+		return wire.HelloReply{}, ctx.Err()
 	}
 }
 

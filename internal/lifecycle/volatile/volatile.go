@@ -8,17 +8,17 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-// Place is a directory whose file system is in memory. An fsync succeeds there, but a reboot erases the files.
-type Place struct {
+// Dir is a directory whose file system is in memory. An fsync succeeds there, but a reboot erases the files.
+type Dir struct {
 	Dir        string
 	FileSystem string // tmpfs or ramfs
 }
 
 // Find returns the first part of a data directory that is volatile, or zero. dir is a directory of the
 // operating system.
-func Find(dir string) Place {
+func Find(dir string) Dir {
 	if simdisk.Installed != nil {
-		return Place{}
+		return Dir{}
 	}
 	for _, name := range append([]string{""}, datadir.Volumes()...) { // each may be a mount or a link
 		at := filepath.Join(dir, name)
@@ -29,7 +29,7 @@ func Find(dir string) Place {
 		if target, err := filepath.EvalSymlinks(at); err == nil && datadir.IsLink(at) {
 			at = target // operators know --wal-dir, and not the link to it
 		}
-		return Place{at, fileSystem}
+		return Dir{at, fileSystem}
 	}
-	return Place{}
+	return Dir{}
 }

@@ -116,7 +116,7 @@ func TestKeyNeedsProof(t *testing.T) {
 			go func() {
 				wire.ReadHello(accepted)
 				conn, _, _ := forged.Challenge(accepted)
-				conn.Write(wire.AppendAnswer(nil, wire.Answer{}))
+				conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{}))
 			}()
 			if conn, _, err := own.Exchange(dialed, wire.Hello{From: 1}); err == nil || conn != dialed {
 				t.Errorf("%s: the dialer gets the key %q, and %v", name, KeyOf(conn), err)
@@ -132,7 +132,7 @@ func TestOnlyTheSecondHelloCounts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			dialed, accepted := connected(t)
 			go func() {
-				wire.ReadAnswer(dialed)
+				wire.ReadHelloReply(dialed)
 				conn := tls.Client(dialed, dialer.config)
 				conn.Write(hello)
 				conn.CloseWrite()
@@ -150,7 +150,7 @@ func TestExchangeWithoutKeys(t *testing.T) {
 	for verdict, s := range map[wire.Verdict]*Secret{wire.Accepted: NewSecret(Seed{}), wire.ProveKey: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			dialed, accepted := connected(t)
-			accepted.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: verdict}))
+			accepted.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: verdict}))
 			conn, a, err := s.Exchange(dialed, wire.Hello{From: 1, WantsKeys: true})
 			if err != nil || a.Verdict != verdict || KeyOf(conn) != "" {
 				t.Errorf("got %+v, %v", a, err)

@@ -119,30 +119,30 @@ func handshake(c *tls.Conn) (*Conn, error) {
 
 // Exchange is the dialer's side. It sends a hello, and returns the response and the connection to use from then on,
 // which is conn after an error. Without a secret, ProveKey is a rejection like any other.
-func (s *Secret) Exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
+func (s *Secret) Exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.HelloReply, error) {
 	a, err := send(conn, h)
 	if err != nil || a.Verdict != wire.ProveKey || s == nil {
 		return conn, a, err
 	}
 	proved, err := handshake(tls.Client(conn, s.config))
 	if err != nil {
-		return conn, wire.Answer{}, err
+		return conn, wire.HelloReply{}, err
 	}
 	a, err = send(proved, h)
 	return proved, a, err
 }
 
-func send(conn net.Conn, h wire.Hello) (wire.Answer, error) {
+func send(conn net.Conn, h wire.Hello) (wire.HelloReply, error) {
 	if _, err := conn.Write(wire.AppendHello(nil, h)); err != nil {
-		return wire.Answer{}, err
+		return wire.HelloReply{}, err
 	}
-	return wire.ReadAnswer(conn)
+	return wire.ReadHelloReply(conn)
 }
 
 // Challenge is the acceptor's side. It responds to a hello, and returns the hello that the dialer sends under its key.
 // The connection is conn after an error.
 func (s *Secret) Challenge(conn net.Conn) (net.Conn, wire.Hello, error) {
-	if _, err := conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.ProveKey})); err != nil {
+	if _, err := conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: wire.ProveKey})); err != nil {
 		return conn, wire.Hello{}, err
 	}
 	proved, err := handshake(tls.Server(conn, s.config))

@@ -30,7 +30,7 @@ func TestExchange(t *testing.T) {
 		wire.ReadHello(accepted)
 		conn, _, _ := acceptor.Challenge(accepted)
 		seen <- KeyOf(conn)
-		conn.Write(wire.AppendAnswer(nil, wire.Answer{}))
+		conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{}))
 		conn.Read(make([]byte, 64))
 	}()
 	tap := tapped{dialed, &bytes.Buffer{}}

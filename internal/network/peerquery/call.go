@@ -80,7 +80,7 @@ func (m method[Q, R]) call(p Peer, q Q) (result R, from server, _ error) {
 }
 
 // Serve returns a running member's response to a query. It implements transport.Config.Serve.
-func Serve(r Responder, form string) (_ wire.Answer, responds bool) {
+func Serve(r Responder, form string) (_ wire.HelloReply, responds bool) {
 	if !strings.HasPrefix(form, callForm) {
 		return serve08(r, form), true
 	}
@@ -98,7 +98,7 @@ func Serve(r Responder, form string) (_ wire.Answer, responds bool) {
 }
 
 // ServeWaiting is Serve for a server whose member does not run.
-func ServeWaiting(d lineage.Description, form string) (_ wire.Answer, responds bool) {
+func ServeWaiting(d lineage.Description, form string) (_ wire.HelloReply, responds bool) {
 	if !strings.HasPrefix(form, callForm) {
 		return serveWaiting08(d, form)
 	}
@@ -108,7 +108,7 @@ func ServeWaiting(d lineage.Description, form string) (_ wire.Answer, responds b
 	return respond(server{}, nil), true
 }
 
-func respond(from server, result any) wire.Answer {
+func respond(from server, result any) wire.HelloReply {
 	r := response[any]{From: from}
 	if result != nil {
 		r.Result = &result
@@ -117,7 +117,7 @@ func respond(from server, result any) wire.Answer {
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false) // or the addresses of a configuration could exceed wire.ResultBytesMax
 	encoder.Encode(r)            // numbers and strings, so it cannot fail
-	return wire.Answer{Verdict: wire.Result, Body: body.String()}
+	return wire.HelloReply{Verdict: wire.Result, Body: body.String()}
 }
 
 // Sender returns the member whose certificate a query needs, if it needs one.

@@ -14,7 +14,7 @@ const (
 	callForm    = "+call:" // see call.go
 	logForm     = "+log"
 	joinForm    = "+join"
-	streamsForm = wire.AboutConversations
+	streamsForm = wire.AboutPeerStreams
 	streamForm  = "+group:" // + group, in hexadecimal; it follows streamsForm
 )
 
@@ -37,8 +37,8 @@ func StreamSupport() wire.Hello { return wire.Hello{Address: streamsForm} }
 func IsStreamSupport(h wire.Hello) bool { return h.Question() && h.Address == streamsForm }
 
 // ServeStreamSupport returns a member's response to StreamSupport.
-func ServeStreamSupport(cluster uint64, id raft.NodeID, incarnation uint64) wire.Answer {
-	return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id, Incarnation: incarnation}
+func ServeStreamSupport(cluster uint64, id raft.NodeID, incarnation uint64) wire.HelloReply {
+	return wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster, Member: id, Incarnation: incarnation}
 }
 
 // StreamGroup returns the query that selects the group of the peer stream that follows. It gets no response.

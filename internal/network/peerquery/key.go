@@ -11,10 +11,10 @@ import (
 
 // KeyHolder returns the peer at an address, which must prove a key in each query. That key is stored in *proved.
 func KeyHolder(ctx context.Context, d Dialer, own *peerkey.Secret, address string, proved *peerkey.Key) Peer {
-	return func(form string) (wire.Answer, error) {
+	return func(form string) (wire.HelloReply, error) {
 		conn, err := d.Connect(ctx, address)
 		if err != nil {
-			return wire.Answer{}, err
+			return wire.HelloReply{}, err
 		}
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -22,9 +22,9 @@ func KeyHolder(ctx context.Context, d Dialer, own *peerkey.Secret, address strin
 		*proved = peerkey.KeyOf(secured)
 		switch {
 		case err != nil:
-			return wire.Answer{}, err
+			return wire.HelloReply{}, err
 		case !a.IsResponse() || *proved == "":
-			return wire.Answer{}, fmt.Errorf("the server at %s has not responded with a peer key", address)
+			return wire.HelloReply{}, fmt.Errorf("the server at %s has not responded with a peer key", address)
 		}
 		return a, nil
 	}
@@ -41,7 +41,7 @@ func DialAsJoiner(ctx context.Context, d Dialer, address string) (net.Conn, erro
 	switch {
 	case !stop():
 		err = ctx.Err()
-	case err == nil && a.Verdict != wire.Told:
+	case err == nil && a.Verdict != wire.QueryResult:
 		err = fmt.Errorf("the peer port has rejected this server: %s", a.Reason)
 	}
 	if err != nil {
@@ -51,5 +51,5 @@ func DialAsJoiner(ctx context.Context, d Dialer, address string) (net.Conn, erro
 	return conn, nil
 }
 
-// IsJoiner reports whether h is the query of DialAsJoiner. The stream follows a response with the verdict Told.
+// IsJoiner reports whether h is the query of DialAsJoiner. The stream follows a response with the verdict QueryResult.
 func IsJoiner(h wire.Hello) bool { return h.Question() && h.Address == joinForm }

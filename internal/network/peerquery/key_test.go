@@ -15,8 +15,8 @@ import (
 // acceptor is the server behind each connection. It gets the connection after the hello.
 type acceptor func(net.Conn)
 
-func (acceptor) Ask(context.Context, string, string) (wire.Answer, error) {
-	return wire.Answer{}, io.EOF
+func (acceptor) Ask(context.Context, string, string) (wire.HelloReply, error) {
+	return wire.HelloReply{}, io.EOF
 }
 
 func (serve acceptor) Connect(context.Context, string) (net.Conn, error) {
@@ -40,15 +40,15 @@ func TestResponseOfAKeyHolder(t *testing.T) {
 			if withKey {
 				conn, _, _ = theirs.Challenge(conn)
 			}
-			conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: verdict, Member: 2}))
+			conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: verdict, Member: 2}))
 		}
 	}
 	for name, test := range map[string]struct {
 		server           acceptor
 		isProved, admits bool
 	}{
-		"with a key":             {server: responds(wire.Told, true), isProved: true},
-		"without a key":          {server: responds(wire.Told, false), admits: true},
+		"with a key":             {server: responds(wire.QueryResult, true), isProved: true},
+		"without a key":          {server: responds(wire.QueryResult, false), admits: true},
 		"a rejection with a key": {server: responds(wire.UnknownSender, true)},
 		"a rejection":            {server: responds(wire.UnknownSender, false)},
 		"closed":                 {server: func(net.Conn) {}},

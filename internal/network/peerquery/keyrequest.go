@@ -10,7 +10,7 @@ import (
 )
 
 // AcceptsKeyRequest is the response to DialWithKey. Release 0.8 has others: a rejection, or one that starts a stream.
-var AcceptsKeyRequest = wire.Answer{Verdict: wire.Told, At: 1}
+var AcceptsKeyRequest = wire.HelloReply{Verdict: wire.QueryResult, At: 1}
 
 // ErrNoKeyRequests is the error of DialWithKey for a member of release 0.8.
 var ErrNoKeyRequests = errors.New("it pins a new key only at its client port")

@@ -16,16 +16,16 @@ import (
 )
 
 // Peer sends an encoded query to one address. Any server may respond there. After an error, its methods return zero.
-type Peer func(form string) (wire.Answer, error)
+type Peer func(form string) (wire.HelloReply, error)
 
 // Transport is a transport.Transport, or its Config or TLS.
 type Transport interface {
-	Ask(ctx context.Context, address, form string) (wire.Answer, error)
+	Ask(ctx context.Context, address, form string) (wire.HelloReply, error)
 }
 
 // At returns the peer at an address.
 func At(ctx context.Context, t Transport, address string) Peer {
-	return func(form string) (wire.Answer, error) { return t.Ask(ctx, address, form) }
+	return func(form string) (wire.HelloReply, error) { return t.Ask(ctx, address, form) }
 }
 
 // Reply is the result of the queries at one address.

@@ -66,17 +66,17 @@ func (member) Archived(g raft.GroupID, q ArchivedQuery) Archived {
 	return map[bool]Archived{true: {4, 5, 6, true}}[g == 0xb && q == ArchivedQuery{2, 3}]
 }
 
-func current(form string) (wire.Answer, error) {
+func current(form string) (wire.HelloReply, error) {
 	a, _ := Serve(member{}, form)
-	return wire.ReadAnswer(bytes.NewReader(wire.AppendAnswer(nil, a)))
+	return wire.ReadHelloReply(bytes.NewReader(wire.AppendHelloReply(nil, a)))
 }
 
 // old is that member on 0.8.0, which takes a call for an address.
-func old(form string) (wire.Answer, error) { return serve08(member{}, form), nil }
+func old(form string) (wire.HelloReply, error) { return serve08(member{}, form), nil }
 
 // first knows no form, and takes every query for an address.
-func first(form string) (wire.Answer, error) {
-	a := wire.Answer{Verdict: wire.Told, ClusterID: cluster}
+func first(form string) (wire.HelloReply, error) {
+	a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster}
 	a.Member, a.Incarnation, a.At = fieldsOf(member{}.FindAddress(form))
 	return a, nil
 }
@@ -121,7 +121,7 @@ func TestReleasedForms(t *testing.T) {
 		},
 	} {
 		exchanged := ""
-		result := test.ask(func(form string) (wire.Answer, error) {
+		result := test.ask(func(form string) (wire.HelloReply, error) {
 			a, err := old(form)
 			if !strings.HasPrefix(form, callForm) {
 				exchanged += fmt.Sprintf("%s %x %x %x;", form, a.Member, a.Incarnation, a.At)
@@ -132,7 +132,7 @@ func TestReleasedForms(t *testing.T) {
 			t.Errorf("got %q, %q, %q; want %q, %q, %q", exchanged, result, old, test.wire, test.result, test.ofFirst)
 		}
 		calls := 0
-		result = test.ask(func(form string) (wire.Answer, error) { calls++; return current(form) })
+		result = test.ask(func(form string) (wire.HelloReply, error) { calls++; return current(form) })
 		if result != test.result || calls != 1 {
 			t.Errorf("%q: got %q in %d calls; want %q in one", test.wire, result, calls, test.result)
 		}
@@ -206,11 +206,11 @@ func TestWaitingServer(t *testing.T) {
 		{Phase: lineage.PhaseWaiting},
 	} {
 		for _, isOld := range []bool{false, true} {
-			peer := Peer(func(form string) (wire.Answer, error) {
+			peer := Peer(func(form string) (wire.HelloReply, error) {
 				if a, responds := ServeWaiting(want, form); responds && !(isOld && a.Verdict == wire.Result) {
 					return a, nil
 				}
-				return wire.Answer{}, io.EOF
+				return wire.HelloReply{}, io.EOF
 			})
 			got, err := peer.Describe(lineage.Record{})
 			got.Release = ""
@@ -249,9 +249,9 @@ func (largest) Describe() lineage.Description {
 }
 
 func TestLargestDescriptionFits(t *testing.T) {
-	d, err := Peer(func(form string) (wire.Answer, error) {
+	d, err := Peer(func(form string) (wire.HelloReply, error) {
 		a, _ := Serve(largest{}, form)
-		return wire.ReadAnswer(bytes.NewReader(wire.AppendAnswer(nil, a)))
+		return wire.ReadHelloReply(bytes.NewReader(wire.AppendHelloReply(nil, a)))
 	}).Describe(lineage.Record{})
 	if len(d.Members) != raft.MembersMax {
 		t.Errorf("got %d members: %v", len(d.Members), err)
@@ -264,8 +264,8 @@ func FuzzDescription(f *testing.F) {
 	f.Add(a.Body)
 	f.Add(strings.Replace(a.Body, "listed:1", `a\nb`, 1))
 	f.Fuzz(func(t *testing.T, body string) {
-		d, _ := Peer(func(string) (wire.Answer, error) {
-			return wire.Answer{Verdict: wire.Result, Body: body}, nil
+		d, _ := Peer(func(string) (wire.HelloReply, error) {
+			return wire.HelloReply{Verdict: wire.Result, Body: body}, nil
 		}).Describe(lineage.Record{})
 		for _, m := range d.Members {
 			if err := wire.CheckAddress(m.Address); err != nil {
@@ -277,9 +277,9 @@ func FuzzDescription(f *testing.F) {
 
 // TestDescribe: a peer disowns a member only on evidence.
 func TestDescribe(t *testing.T) {
-	takenOver := func(form string) (wire.Answer, error) {
+	takenOver := func(form string) (wire.HelloReply, error) {
 		if form != selfForm {
-			return wire.Answer{ClusterID: 9, At: 3}, nil
+			return wire.HelloReply{ClusterID: 9, At: 3}, nil
 		}
 		return old(form)
 	}

@@ -58,7 +58,7 @@ func (r Release) Check() error {
 // Run queries the member at an address. An error is no evidence of age: a server that is down, is waiting, or is etcd
 // does not respond.
 func (q ReleaseQuery) Run(ctx context.Context, address string) (Release, error) {
-	peer := Peer(func(form string) (wire.Answer, error) {
+	peer := Peer(func(form string) (wire.HelloReply, error) {
 		ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 		defer cancel()
 		return At(ctx, q.Dialer, address)(form)

@@ -16,9 +16,9 @@ import (
 
 // This file sends and serves the queries of 0.8.0, for the rolling upgrade. It goes once 0.8.0 is no longer a peer.
 //
-// Such a query has one of these forms, or is an address to look up. The response is a wire.Answer with the verdict
-// wire.Told, whose four numbers have other meanings for each form. A running member takes a form that it does not know,
-// such as a call, for an address. A waiting server closes the connection instead. Numbers are hexadecimal.
+// Such a query has one of these forms, or is an address to look up. The response is a wire.HelloReply with the verdict
+// wire.QueryResult, whose four numbers have other meanings for each form. A running member takes a form that it does
+// not know, such as a call, for an address. A waiting server closes the connection instead. Numbers are hexadecimal.
 const (
 	selfForm      = ""
 	labelsForm    = "&" // 0.8.0 takes a peer for too old if it does not respond to this with its ID
@@ -46,9 +46,9 @@ const hasProgress, deletesObjects raft.NodeID = 1 << 32, 1 << 33
 // flags lists the fields in the order of their bits.
 func (p *Pin) flags() []*bool { return []*bool{&p.HasKeys, &p.IsRequired, &p.IsPinned, &p.HasLeader} }
 
-func serve08(r Responder, form string) wire.Answer {
+func serve08(r Responder, form string) wire.HelloReply {
 	d := r.Describe()
-	a := wire.Answer{Verdict: wire.Told, ClusterID: d.Cluster}
+	a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: d.Cluster}
 	a.Member, a.Incarnation, a.At = fields08(r, d, form)
 	return a
 }
@@ -106,8 +106,8 @@ func fields08(r Responder, d lineage.Description, form string) (raft.NodeID, uin
 }
 
 // serveWaiting08 responds to no other form, because 0.8.0 would take that response for a running member's.
-func serveWaiting08(d lineage.Description, form string) (_ wire.Answer, responds bool) {
-	a := wire.Answer{Verdict: wire.Told, Member: d.Member, At: raft.Index(d.Archive)}
+func serveWaiting08(d lineage.Description, form string) (_ wire.HelloReply, responds bool) {
+	a := wire.HelloReply{Verdict: wire.QueryResult, Member: d.Member, At: raft.Index(d.Archive)}
 	switch {
 	case form == restoreForm && d.Phase == lineage.PhaseRestoring:
 		a.ClusterID = d.Cluster
@@ -116,7 +116,7 @@ func serveWaiting08(d lineage.Description, form string) (_ wire.Answer, responds
 	case form == joinerForm && d.Phase == lineage.PhaseJoining:
 		a.Member, a.Incarnation = 1, d.Name
 	default:
-		return wire.Answer{}, false
+		return wire.HelloReply{}, false
 	}
 	return a, true
 }
@@ -226,7 +226,7 @@ func concurrently(queries []func() error) error {
 // describeWaiting is for a server that has closed the connection of a call. It returns that error again unless the
 // server responds to one of the two forms.
 func (p release08) describeWaiting(closed error) (lineage.Description, error) {
-	var restore, joiner wire.Answer
+	var restore, joiner wire.HelloReply
 	_ = concurrently([]func() error{ // an error leaves the response zero
 		func() (err error) { restore, err = p(restoreForm); return err },
 		func() (err error) { joiner, err = p(joinerForm); return err },

@@ -17,7 +17,7 @@ import (
 // phases responds to each query with its next Peer, and to all further ones with its last.
 type phases []Peer
 
-func (p *phases) Ask(_ context.Context, _, form string) (wire.Answer, error) {
+func (p *phases) Ask(_ context.Context, _, form string) (wire.HelloReply, error) {
 	peer := (*p)[0]
 	if len(*p) > 1 {
 		*p = (*p)[1:]
@@ -27,15 +27,15 @@ func (p *phases) Ask(_ context.Context, _, form string) (wire.Answer, error) {
 
 // oldRelease takes releaseForm for an address. index is that of its configuration.
 func oldRelease(self raft.NodeID, index raft.Index) Peer {
-	return func(form string) (wire.Answer, error) {
-		return wire.Answer{ClusterID: cluster, Member: memberIf(form == selfForm, self), At: index}, nil
+	return func(form string) (wire.HelloReply, error) {
+		return wire.HelloReply{ClusterID: cluster, Member: memberIf(form == selfForm, self), At: index}, nil
 	}
 }
 
 func TestRelease(t *testing.T) {
-	replacing := func(string) (wire.Answer, error) { return wire.Answer{ClusterID: cluster}, nil }
-	silent := func(string) (wire.Answer, error) { return wire.Answer{}, io.EOF }
-	unadded := func(string) (wire.Answer, error) { return wire.Answer{At: 7}, nil }
+	replacing := func(string) (wire.HelloReply, error) { return wire.HelloReply{ClusterID: cluster}, nil }
+	silent := func(string) (wire.HelloReply, error) { return wire.HelloReply{}, io.EOF }
+	unadded := func(string) (wire.HelloReply, error) { return wire.HelloReply{At: 7}, nil }
 	for name, test := range map[string]struct {
 		peer phases
 		want error

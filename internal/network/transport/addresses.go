@@ -9,8 +9,8 @@ import (
 )
 
 // A peer can restart at a different address than the one given to SetPeer, and may be the only member that knows it. So
-// a peer has several candidate addresses: SetPeer's, the one in its newest hello, those in Config.Places, and those
-// found by discovery (see seek). They are dialed in turn until this peer responds. A wrong address costs only one
+// a peer has several candidate addresses: SetPeer's, the one in its newest hello, those in Config.KnownAddresses, and
+// those found by discovery (see seek). They are dialed in turn until this peer responds. A wrong address costs only one
 // attempt, because the hello names the intended member, and every other member rejects it.
 
 // otherAddressesMax bounds a peer's addresses other than SetPeer's. The oldest is evicted.

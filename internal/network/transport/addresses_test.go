@@ -63,7 +63,7 @@ func TestConfiguredAddressIsFirst(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		n.start(t, 2, "n2:1", func(c *Config) { c.ListenAlso, c.Advertise = []string{"n2:2"}, "n2:2" })
 		one := n.start(t, 1, "n1:1", func(c *Config) {
-			c.Places = map[raft.NodeID][]string{2: {"n2:2"}}
+			c.KnownAddresses = map[raft.NodeID][]string{2: {"n2:2"}}
 			c.Peers = map[raft.NodeID]string{2: "n2:1"}
 		})
 		one.waitConnected(t, 2)
@@ -88,7 +88,7 @@ func TestAddressOfAnotherMember(t *testing.T) {
 		n.start(t, 2, "two:1", func(c *Config) {})
 		one := n.start(t, 1, "n1:1", func(c *Config) {
 			c.Peers = map[raft.NodeID]string{2: "three:1"}
-			c.Places = map[raft.NodeID][]string{2: {"stranger:1", "two:1"}}
+			c.KnownAddresses = map[raft.NodeID][]string{2: {"stranger:1", "two:1"}}
 		})
 		one.waitConnected(t, 2)
 		if one.logs.count("address=two:1") != 1 || len(one.refused) != 0 {
@@ -159,7 +159,7 @@ func TestCloseInterruptsSeek(t *testing.T) {
 		}
 		query, h := acceptHello()
 		description, _ := describes(2)(h.Address)
-		query.Write(wire.AppendAnswer(nil, description))
+		query.Write(wire.AppendHelloReply(nil, description))
 		if _, hello := acceptHello(); hello.To != 2 {
 			t.Fatalf("got %+v, want a hello for member 2", hello)
 		}

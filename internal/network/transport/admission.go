@@ -78,7 +78,7 @@ func (r *rejectedError) isFinal() bool { return r.isFromPeer() && r.verdict != w
 // newer than this member's, or this member may be new and have none.
 func (t *Transport) checkHello(conn net.Conn, h wire.Hello) (wire.Verdict, error) {
 	c, cluster := &t.config, t.cluster.Load()
-	relation := lineage.Compare(lineage.Record{Previous: c.Former}, lineage.Record{Cluster: h.ClusterID})
+	relation := lineage.Compare(lineage.Record{Previous: c.PreviousIDs}, lineage.Record{Cluster: h.ClusterID})
 	switch {
 	case h.ClusterID != cluster && lineage.IsRehearsal(cluster):
 		return wire.WrongCluster, fmt.Errorf(`member %x is rehearsing a takeover. To end that, stop it, and run `+
@@ -95,7 +95,7 @@ func (t *Transport) checkHello(conn net.Conn, h wire.Hello) (wire.Verdict, error
 	//mutant:false peer-of-another-cluster-admitted
 	case h.ClusterID != cluster: // also if one is zero, which Compare would take for unknown
 		hint := ""
-		if len(c.Former) > 0 {
+		if len(c.PreviousIDs) > 0 {
 			hint = ". If both were restored, they used different backups or member lists"
 		}
 		return wire.WrongCluster, fmt.Errorf("cluster ID mismatch: member %x is in cluster %x, member %x in cluster "+

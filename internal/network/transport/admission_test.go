@@ -98,8 +98,8 @@ func TestRecheck(t *testing.T) {
 	})
 	accept := func(l fakePeer, incarnation uint64) fake {
 		f, _ := l.acceptHello()
-		f.write(wire.AppendAnswer(nil,
-			wire.Answer{Verdict: wire.Accepted, Boot: 1, Incarnation: incarnation, FrameBytesMax: 1 << 20}))
+		f.write(wire.AppendHelloReply(nil,
+			wire.HelloReply{Verdict: wire.Accepted, Boot: 1, Incarnation: incarnation, FrameBytesMax: 1 << 20}))
 		return f
 	}
 	handshake := func(id raft.NodeID, incarnation uint64, class wire.Class) fake {
@@ -219,7 +219,7 @@ func TestHandlerIsNotifiedOfRejections(t *testing.T) {
 		m.Send(2, chunk(1))
 		said := 0
 		verdict := func(i int) wire.Verdict { // cycles through the rejecting verdicts
-			if i >= int(wire.Told) {
+			if i >= int(wire.QueryResult) {
 				i++
 			}
 			if i >= int(wire.Result) {
@@ -238,10 +238,10 @@ func TestHandlerIsNotifiedOfRejections(t *testing.T) {
 			}
 			if h.Class == wire.Main {
 				said++
-				conn.Write(wire.AppendAnswer(nil,
-					wire.Answer{Verdict: verdict(said), Reason: fmt.Sprint("reason ", said)}))
+				conn.Write(wire.AppendHelloReply(nil,
+					wire.HelloReply{Verdict: verdict(said), Reason: fmt.Sprint("reason ", said)}))
 			} else {
-				conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.WrongMember, Reason: "bulk"}))
+				conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: wire.WrongMember, Reason: "bulk"}))
 				m.Send(2, chunk(1))
 			}
 			conn.Close()
@@ -292,7 +292,9 @@ func TestClustersThatMeet(t *testing.T) {
 // TestPreviousClusterID: members of the cluster that this member's directory belonged to before are rejected with a
 // reason.
 func TestPreviousClusterID(t *testing.T) {
-	tr := &Transport{config: Config{ID: 0xfedcba9876543210, ClusterID: 9 << 60, Former: []uint64{7 << 60, 8 << 60}}}
+	tr := &Transport{config: Config{
+		ID: 0xfedcba9876543210, ClusterID: 9 << 60, PreviousIDs: []uint64{7 << 60, 8 << 60},
+	}}
 	tr.cluster.Store(tr.config.ClusterID)
 	for cluster, want := range map[uint64]string{
 		7 << 60: "was forced into a new cluster, 9000000000000000",

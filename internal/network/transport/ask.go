@@ -13,21 +13,21 @@ import (
 )
 
 // Ask sends an encoded query to the server at peer (host:port): see package peerquery. A rejection is an error.
-func Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+func Ask(ctx context.Context, peer, about string) (wire.HelloReply, error) {
 	return (*TLS)(nil).Ask(ctx, peer, about)
 }
 
 // Ask is like the function Ask, but uses TLS unless t is nil.
-func (t *TLS) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+func (t *TLS) Ask(ctx context.Context, peer, about string) (wire.HelloReply, error) {
 	return Config{TLS: t}.Ask(ctx, peer, about)
 }
 
 // Ask is like the function Ask, but uses c.Network, c.TLS, c.Keys and c.RTT. It needs no Transport.
-func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+func (c Config) Ask(ctx context.Context, peer, about string) (wire.HelloReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.RTT.Timeout(handshakeTimeoutMin, rtt.Query))
 	defer cancel()
 	if err := c.TLS.Check(); err != nil {
-		return wire.Answer{}, fmt.Errorf("transport: %w", err)
+		return wire.HelloReply{}, fmt.Errorf("transport: %w", err)
 	}
 	n := c.network().withDialTimeout(c.RTT.Timeout(dialTimeoutMin, rtt.Step))
 	return n.secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about, c.secret().Exchange)
@@ -39,13 +39,13 @@ func (c Config) Connect(ctx context.Context, peer string) (net.Conn, error) {
 }
 
 // Ask is like the function Ask, but uses t's network. If t requires peer keys, only a member can respond.
-func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.HelloReply, error) {
 	if !t.verifiesResponses() {
 		return t.askAnybody(ctx, peer, about)
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
 	defer cancel()
-	return t.net.askMember(ctx, peer, about, func(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
+	return t.net.askMember(ctx, peer, about, func(conn net.Conn, h wire.Hello) (net.Conn, wire.HelloReply, error) {
 		conn, a, err := t.exchange(conn, h)
 		if err == nil && a.IsResponse() {
 			//mutant:skip any-server-responds-for-a-member
@@ -56,34 +56,34 @@ func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, e
 }
 
 // askAnybody is Ask for a response that needs no key.
-func (t *Transport) askAnybody(ctx context.Context, peer, about string) (wire.Answer, error) {
+func (t *Transport) askAnybody(ctx context.Context, peer, about string) (wire.HelloReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
 	defer cancel()
 	return t.net.askMember(ctx, peer, about, t.config.secret().Exchange)
 }
 
 // exchanger sends a query, and reads the response: see Transport.exchange.
-type exchanger func(net.Conn, wire.Hello) (net.Conn, wire.Answer, error)
+type exchanger func(net.Conn, wire.Hello) (net.Conn, wire.HelloReply, error)
 
 // askMember is ask, but returns an error for a rejection.
-func (n network) askMember(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
+func (n network) askMember(ctx context.Context, peer, about string, exchange exchanger) (wire.HelloReply, error) {
 	a, err := n.ask(ctx, peer, about, exchange)
 	if err == nil && !a.IsResponse() {
 		err = rejection{fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)}
 	}
 	if err != nil {
-		return wire.Answer{}, fmt.Errorf("transport: ask %s: %w", peer, unwrapOpError(err))
+		return wire.HelloReply{}, fmt.Errorf("transport: ask %s: %w", peer, unwrapOpError(err))
 	}
 	return a, nil
 }
 
-func (n network) ask(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
+func (n network) ask(ctx context.Context, peer, about string, exchange exchanger) (wire.HelloReply, error) {
 	if err := wire.CheckAddress(about); err != nil {
-		return wire.Answer{}, err
+		return wire.HelloReply{}, err
 	}
 	conn, err := n.dial(ctx, peer)
 	if err != nil {
-		return wire.Answer{}, err
+		return wire.HelloReply{}, err
 	}
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
@@ -115,12 +115,12 @@ func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
 		conn.Write(t.tracker.LogReport()) // if that fails, the peer asks again
 		return errQueryServed
 	}
-	a, responds := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}, true
+	a, responds := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: t.cluster.Load()}, true
 	if t.config.Serve != nil {
 		a, responds = t.config.Serve(h.Address)
 	}
 	if responds {
-		conn.Write(wire.AppendAnswer(nil, a)) // a write error cannot be reported to anyone
+		conn.Write(wire.AppendHelloReply(nil, a)) // a write error cannot be reported to anyone
 	}
 	return errQueryServed
 }

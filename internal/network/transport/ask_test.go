@@ -18,27 +18,27 @@ import (
 func TestAsk(t *testing.T) {
 	t.Parallel()
 	m := start1(t, 2, func(c *Config) {
-		c.Serve = func(address string) (wire.Answer, bool) {
-			a := wire.Answer{Verdict: wire.Told, ClusterID: cluster, At: 77}
+		c.Serve = func(address string) (wire.HelloReply, bool) {
+			a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster, At: 77}
 			if address == "n9:1" {
 				a.Member, a.Incarnation = 9, 5
 			}
 			return a, true
 		}
 	})
-	for about, want := range map[string]wire.Answer{"n9:1": {Member: 9, Incarnation: 5}, "n8:1": {}, "": {}} {
-		want.Verdict, want.ClusterID, want.At = wire.Told, cluster, 77
+	for about, want := range map[string]wire.HelloReply{"n9:1": {Member: 9, Incarnation: 5}, "n8:1": {}, "": {}} {
+		want.Verdict, want.ClusterID, want.At = wire.QueryResult, cluster, 77
 		a, err := Ask(t.Context(), m.Addr(), about)
 		if err != nil || a != want {
 			t.Errorf("about %q: %+v, %v", about, a, err)
 		}
 	}
-	if s := m.Stats(); s.Refused != 0 || len(s.Peers) != 0 || m.logs.count("rejected") != 0 {
+	if s := m.Stats(); s.Rejected != 0 || len(s.Peers) != 0 || m.logs.count("rejected") != 0 {
 		t.Errorf("%+v\n%s", s, m.logs)
 	}
 	blank := start1(t, 3, nil)
 	a, err := Ask(t.Context(), blank.Addr(), "n9:1")
-	if err != nil || a != (wire.Answer{Verdict: wire.Told, ClusterID: cluster}) {
+	if err != nil || a != (wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster}) {
 		t.Errorf("without Serve: %+v, %v", a, err)
 	}
 }
@@ -53,7 +53,8 @@ func TestAskInVain(t *testing.T) {
 		other := fakePeerOn(t, h)
 		go func() {
 			f, _ := other.acceptHello()
-			f.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.WrongCluster, Reason: "of an earlier version"}))
+			reply := wire.HelloReply{Verdict: wire.WrongCluster, Reason: "of an earlier version"}
+			f.Write(wire.AppendHelloReply(nil, reply))
 		}()
 		for _, c := range []struct {
 			peer, about, want string
@@ -75,8 +76,8 @@ func TestAskInVain(t *testing.T) {
 }
 
 // describes returns the Config.Serve of a member that responds only to Describe.
-func describes(id raft.NodeID) func(string) (wire.Answer, bool) {
-	return func(form string) (wire.Answer, bool) {
+func describes(id raft.NodeID) func(string) (wire.HelloReply, bool) {
+	return func(form string) (wire.HelloReply, bool) {
 		d := lineage.Description{Phase: lineage.PhaseRunning, Cluster: cluster, Member: id}
 		return peerquery.ServeWaiting(d, form)
 	}

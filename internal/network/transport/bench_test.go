@@ -22,7 +22,7 @@ func (w window) Receive(_ raft.NodeID, batch []wire.Packet) {
 func (window) Stamps() stamp.Tracker     { return nil }
 func (w window) Unreachable(raft.NodeID) {}
 
-func (w window) Refused(raft.NodeID, wire.Verdict, string) {}
+func (w window) Rejected(raft.NodeID, wire.Verdict, string) {}
 
 // BenchmarkThroughput measures one direction of one connection, with at most 256 packets in flight.
 func BenchmarkThroughput(b *testing.B) {
@@ -105,7 +105,7 @@ func (e *echo) Receive(from raft.NodeID, batch []wire.Packet) {
 func (*echo) Stamps() stamp.Tracker     { return nil }
 func (e *echo) Unreachable(raft.NodeID) {}
 
-func (e *echo) Refused(raft.NodeID, wire.Verdict, string) {}
+func (e *echo) Rejected(raft.NodeID, wire.Verdict, string) {}
 
 // BenchmarkRoundTrip measures one packet's round trip. Raw does the same over bare connections.
 func BenchmarkRoundTrip(b *testing.B) {

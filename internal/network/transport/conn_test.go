@@ -182,7 +182,7 @@ func (b blocked) Receive(from raft.NodeID, batch []wire.Packet) {
 func (blocked) Stamps() stamp.Tracker     { return nil }
 func (b blocked) Unreachable(raft.NodeID) {}
 
-func (b blocked) Refused(raft.NodeID, wire.Verdict, string) {}
+func (b blocked) Rejected(raft.NodeID, wire.Verdict, string) {}
 
 // A handler that blocks on one peer's packets backs up only that peer. If the peer redials, its new packets wait for
 // those of the old connection: they are delivered in order, by one goroutine at a time.

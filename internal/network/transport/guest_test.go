@@ -323,7 +323,7 @@ func TestGuestsTakeTurns(t *testing.T) {
 	eventually(t, "the second is there",
 		func() bool { return len(m.Stats().Peers) == 1 && newest(m, 2, wire.Main) != "" })
 	second.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	if _, err := wire.ReadAnswer(second); !isTimeout(err) {
+	if _, err := wire.ReadHelloReply(second); !isTimeout(err) {
 		t.Errorf("the second connection got a response while the first was delivering packets: %v", err)
 	}
 	second.SetReadDeadline(time.Now().Add(waitTimeout))

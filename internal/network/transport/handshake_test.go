@@ -70,8 +70,8 @@ func TestHelloIsRejected(t *testing.T) {
 	}
 	dialAs(t, m, right).mustAccept()
 	dialAs(t, m, wire.Hello{ClusterID: cluster, From: 3, To: 2, Incarnation: 7}).mustAccept()
-	if s := m.Stats(); s.Refused != 21 || len(s.Peers) != 2 {
-		t.Errorf("%d rejections counted, want 21; %d peers, want 2", s.Refused, len(s.Peers))
+	if s := m.Stats(); s.Rejected != 21 || len(s.Peers) != 2 {
+		t.Errorf("%d rejections counted, want 21; %d peers, want 2", s.Rejected, len(s.Peers))
 	}
 }
 
@@ -276,7 +276,7 @@ func TestClusterMismatchLog(t *testing.T) {
 func TestResetBeforeStreamIsNoRejection(t *testing.T) {
 	m := start1(t, 2, func(*Config) {})
 	f := dialRaw(t, m)
-	f.write(wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}))
+	f.write(wire.AppendHello(nil, wire.Hello{Address: wire.AboutPeerStreams}))
 	f.readResponse()
 	f.Conn.(*net.TCPConn).SetLinger(0)
 	f.Close()
@@ -286,7 +286,7 @@ func TestResetBeforeStreamIsNoRejection(t *testing.T) {
 		return len(m.unidentified) == 0
 	})
 	m.Close() // waits for the connection's goroutine
-	if n := m.Refused(); n != 0 {
+	if n := m.RejectedCount(); n != 0 {
 		t.Errorf("%d connections were rejected", n)
 	}
 }

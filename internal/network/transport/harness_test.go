@@ -68,7 +68,7 @@ func (h handler) Unreachable(peer raft.NodeID) {
 	}
 }
 
-func (h handler) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
+func (h handler) Rejected(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	select {
 	case h.m.refused <- refusedCall{peer, verdict, reason}:
 	default:
@@ -259,9 +259,9 @@ func (f fake) write(b []byte) {
 	}
 }
 
-func (f fake) readResponse() wire.Answer {
+func (f fake) readResponse() wire.HelloReply {
 	f.t.Helper()
-	a, err := wire.ReadAnswer(f)
+	a, err := wire.ReadHelloReply(f)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func (l fakePeer) acceptHello() (fake, wire.Hello) {
 
 func (f fake) accept() {
 	f.t.Helper()
-	f.write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Accepted, Boot: 1, FrameBytesMax: 1 << 20}))
+	f.write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: wire.Accepted, Boot: 1, FrameBytesMax: 1 << 20}))
 }
 
 // frameOf returns the packets as an outbox frames them.

@@ -61,7 +61,7 @@ func TestEtcdMemberDials(t *testing.T) {
 				}
 			}
 		}
-		eventually(t, "all are counted", func() bool { return m.Refused() == uint64(rounds*len(requests)) })
+		eventually(t, "all are counted", func() bool { return m.RejectedCount() == uint64(rounds*len(requests)) })
 		if m.logs.count("\n") != 1 || m.logs.count("an etcd member is still running") != 1 ||
 			m.logs.count("member-id=8e9e05c52164694d") != 1 {
 			t.Errorf("log:\n%s", m.logs)
@@ -76,8 +76,8 @@ func TestHTTPGet(t *testing.T) {
 				t.Errorf("%s: %d %q", method, code, body)
 			}
 		}
-		if m.Refused() != 0 || m.logs.String() != "" {
-			t.Errorf("%d rejected, log:\n%s", m.Refused(), m.logs)
+		if m.RejectedCount() != 0 || m.logs.String() != "" {
+			t.Errorf("%d rejected, log:\n%s", m.RejectedCount(), m.logs)
 		}
 		if code, body := do("GET", "/health"); code != 404 || !strings.Contains(body, "client URL") {
 			t.Errorf("a client's path: %d %q", code, body)

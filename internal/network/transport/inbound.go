@@ -108,7 +108,7 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 		t.serveJoiner(conn)
 		return
 	}
-	if err == nil && h.Class == wire.Conversation {
+	if err == nil && h.Class == wire.PeerStream {
 		t.serveStream(conn, h, accepted.group)
 		return
 	}
@@ -285,16 +285,16 @@ func (t *Transport) admitHello(conn net.Conn, h wire.Hello) error {
 
 // reject sends the dialer the verdict and the reason. A write error cannot be reported to anyone.
 func (t *Transport) reject(conn net.Conn, v wire.Verdict, cause error) {
-	conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: v, Reason: cause.Error()}))
+	conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: v, Reason: cause.Error()}))
 }
 
 // sendAccepted notifies the dialer that it may send.
 func (t *Transport) sendAccepted(conn net.Conn) error {
-	a := wire.Answer{
+	a := wire.HelloReply{
 		Verdict: wire.Accepted, Incarnation: t.config.Incarnation, Boot: t.boot,
 		FrameBytesMax: uint32(t.config.FrameBytesMax),
 	}
-	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {
+	if _, err := conn.Write(wire.AppendHelloReply(nil, a)); err != nil {
 		return err
 	}
 	return conn.SetDeadline(time.Time{})

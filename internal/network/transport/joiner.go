@@ -29,7 +29,8 @@ func (t *Transport) serveJoiner(conn net.Conn) {
 		t.rejectStream(conn, err)
 		return
 	}
-	_, err := conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}))
+	reply := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: t.cluster.Load()}
+	_, err := conn.Write(wire.AppendHelloReply(nil, reply))
 	if err := errors.Join(err, conn.SetDeadline(time.Time{})); err != nil {
 		conn.Close()
 		l.release()
@@ -48,7 +49,7 @@ func (l *Listener) HandleKeyRequests(serve KeyHandler) { l.t.keyHandler.Store(&s
 // serveKeyRequest runs within the handshake, so the limit on unidentified connections applies, and peers cannot
 // fill the queue of the members' streams.
 func (t *Transport) serveKeyRequest(conn *peerkey.Conn) error {
-	_, err := conn.Write(wire.AppendAnswer(nil, peerquery.AcceptsKeyRequest))
+	_, err := conn.Write(wire.AppendHelloReply(nil, peerquery.AcceptsKeyRequest))
 	if serve := t.keyHandler.Load(); serve != nil && err == nil { // it is nil while the member starts
 		(*serve)(t.ctx, conn)
 	}

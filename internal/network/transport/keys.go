@@ -43,7 +43,7 @@ func (t *Transport) needsKey(conn net.Conn) bool {
 
 // exchange sends a hello or a query, and returns the response and the connection to use from then on. The caller must
 // call verifyKey before it relies on a response. A rejection needs no proof: it says only that the dial has failed.
-func (t *Transport) exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
+func (t *Transport) exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.HelloReply, error) {
 	h.WantsKeys = t.needsKey(conn)
 	conn, a, err := t.config.secret().Exchange(conn, h)
 	if key := peerkey.KeyOf(conn); key != "" && !h.WantsKeys { // nobody dials a member that was removed

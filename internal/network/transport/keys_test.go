@@ -89,8 +89,8 @@ func startWithKeys(t *testing.T, n *memory, first, second *pinnedKeys, change fu
 		return n.start(t, id, fmt.Sprintf("n%d:1", id), func(c *Config) {
 			c.Advertise, c.Peers = fmt.Sprintf("n%d:1", id), map[raft.NodeID]string{other: fmt.Sprintf("n%d:1", other)}
 			c.Admit = func(raft.NodeID, uint64) error { return nil }
-			c.Serve = func(string) (wire.Answer, bool) {
-				return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id}, true
+			c.Serve = func(string) (wire.HelloReply, bool) {
+				return wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster, Member: id}, true
 			}
 			if keys != nil {
 				c.Keys = keys

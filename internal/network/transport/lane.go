@@ -265,7 +265,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	if err := p.t.verify(conn, p.id); err != nil {
 		return conn, err
 	}
-	began := time.Now()
+	started := time.Now()
 	conn, a, err := p.t.exchange(conn, p.t.hello(p.id, l.class))
 	switch {
 	case isTimeout(err):
@@ -277,12 +277,12 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	case a.Verdict != wire.Accepted:
 		return conn, &rejectedError{a.Verdict, a.Reason}
 	}
-	p.lastRoundTrip.CompareAndSwap(0, int64(time.Since(began))) // the first calls precede the first ping
+	p.lastRoundTrip.CompareAndSwap(0, int64(time.Since(started))) // the first calls precede the first ping
 	return conn, l.establish(conn, a, address)
 }
 
 // establish completes the handshake on a connection that the peer has accepted.
-func (l *lane) establish(conn net.Conn, a wire.Answer, address string) error {
+func (l *lane) establish(conn net.Conn, a wire.HelloReply, address string) error {
 	p, c := l.peer, &l.peer.t.config
 	p.mu.Lock()
 	l.conn = conn
@@ -370,7 +370,7 @@ func (l *lane) reportFailure(lifetime time.Duration, err error) {
 		p.t.log.Warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "cause", err)
 	}
 	if r := (*rejectedError)(nil); errors.As(err, &r) {
-		p.t.handler.Refused(p.id, r.verdict, r.reason)
+		p.t.handler.Rejected(p.id, r.verdict, r.reason)
 	}
 	p.t.handler.Unreachable(p.id)
 }

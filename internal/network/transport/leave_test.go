@@ -192,7 +192,7 @@ func TestRemovedPeerIsRejected(t *testing.T) {
 			t.Errorf("got a %T", d.packet.Message)
 		}
 		time.Sleep(flushTimeout)
-		if newest(other, 1, wire.Main) != "" || m.Stats().Refused == 0 {
+		if newest(other, 1, wire.Main) != "" || m.Stats().Rejected == 0 {
 			t.Error("the rejected peer is still connected")
 		}
 		m.expectNoPeers(t)

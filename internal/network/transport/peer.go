@@ -37,7 +37,7 @@ type peer struct {
 }
 
 func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving *receiveLocks) *peer {
-	p := &peer{t: t, id: id, address: address, guest: guest, others: slices.Clone(t.config.Places[id])}
+	p := &peer{t: t, id: id, address: address, guest: guest, others: slices.Clone(t.config.KnownAddresses[id])}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	for i := range p.lanes {
 		p.lanes[i].init(p, laneClasses[i], receiving.lanes[i])

@@ -51,7 +51,7 @@ func TestReleaseDecidesWhatPasses(t *testing.T) {
 				conn.Close()
 			}
 			isOld := result == peerquery.ErrTooOld
-			if errors.Is(one.peer(t, 2).LastErr, ErrRejected) != isOld || errors.Is(err, ErrNoConversation) != isOld {
+			if errors.Is(one.peer(t, 2).LastErr, ErrRejected) != isOld || errors.Is(err, ErrNoPeerStreams) != isOld {
 				t.Errorf("%v: the last error is %v, and that of a stream %v", result, one.peer(t, 2).LastErr, err)
 			}
 			if logged := one.logs.count("too old") > 0 && two.logs.count("too old") > 0; logged != isOld {

@@ -101,7 +101,7 @@ func (t *Transport) ownAddresses() (all []string) {
 
 // memberAt returns the member of this cluster that responds at an address, or zero.
 func (t *Transport) memberAt(address string) raft.NodeID {
-	found, err := peerquery.Peer(func(form string) (wire.Answer, error) {
+	found, err := peerquery.Peer(func(form string) (wire.HelloReply, error) {
 		return t.askAnybody(t.ctx, address, form)
 	}).Identify()
 	if err != nil || found.Cluster != t.cluster.Load() {

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
-// Stamps let a host detect that its data directory was reverted: see internal/host/history. They travel in frames of
+// Stamps let a host detect that its data directory was reverted: see internal/host/revert. They travel in frames of
 // their own, whose payload starts like an empty packet, which no other frame has:
 //
 //	0 u32 | position u64 | start ID u64
@@ -115,7 +115,7 @@ func (p *peer) verifyRecorded(conn net.Conn) error {
 }
 
 // dialStamps completes the dialer's handshake.
-func (l *lane) dialStamps(conn net.Conn, a wire.Answer) error {
+func (l *lane) dialStamps(conn net.Conn, a wire.HelloReply) error {
 	p := l.peer
 	if !p.t.exchangesStamps(a.Boot) {
 		l.out.stampWith(nil)

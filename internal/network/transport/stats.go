@@ -13,7 +13,7 @@ import (
 type Stats struct {
 	Peers          []PeerStats // ascending by ID
 	DroppedUnknown uint64      // packets to unknown members, or to members without an address
-	Refused        uint64      // rejected connections
+	Rejected       uint64      // rejected connections
 }
 
 // PeerStats is one peer's part of Stats.
@@ -48,12 +48,12 @@ type LaneStats struct {
 	Malformed       uint64 // inbound connections closed because of malformed data
 }
 
-// Refused returns the number of rejected connections.
-func (t *Transport) Refused() uint64 { return t.rejected.Load() }
+// RejectedCount returns the number of rejected connections.
+func (t *Transport) RejectedCount() uint64 { return t.rejected.Load() }
 
 // Stats returns the current counters.
 func (t *Transport) Stats() Stats {
-	s := Stats{DroppedUnknown: t.droppedUnknown.Load(), Refused: t.Refused()}
+	s := Stats{DroppedUnknown: t.droppedUnknown.Load(), Rejected: t.RejectedCount()}
 	for _, p := range *t.peers.Load() {
 		s.Peers = append(s.Peers, p.stats())
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// ErrNoConversation is wrapped by Dial's error if the other member's release is too old for this one.
-var ErrNoConversation = errors.New("the peer must be upgraded")
+// ErrNoPeerStreams is wrapped by Dial's error if the other member's release is too old for this one.
+var ErrNoPeerStreams = errors.New("the peer must be upgraded")
 
 // A Stream is a connection on which the applications of two members run their own protocol. It is opened and
 // admitted like a packet connection, and ends with the peer; in between, it belongs to the application.
@@ -142,7 +142,7 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *Stream, e
 			}
 		}
 		if errors.Is(failure, peerquery.ErrTooOld) {
-			return nil, fmt.Errorf("%w: %w", ErrNoConversation, failure)
+			return nil, fmt.Errorf("%w: %w", ErrNoPeerStreams, failure)
 		}
 		if failure == nil {
 			return c, nil
@@ -201,11 +201,11 @@ func (p *peer) handshakeStream(
 	if _, err := conn.Write(wire.AppendHello(nil, peerquery.StreamSupport())); err != nil {
 		return nil, err
 	}
-	a, err := wire.ReadAnswer(conn)
+	a, err := wire.ReadHelloReply(conn)
 	switch {
 	case err != nil:
 		return nil, err
-	case a.Verdict != wire.Told:
+	case a.Verdict != wire.QueryResult:
 		return nil, &rejectedError{a.Verdict, a.Reason}
 	case a.Member == 0:
 		return nil, errors.New("the process at its address did not identify itself")
@@ -215,7 +215,7 @@ func (p *peer) handshakeStream(
 			return nil, err
 		}
 	}
-	conn, a, err = t.exchange(conn, t.hello(p.id, wire.Conversation))
+	conn, a, err = t.exchange(conn, t.hello(p.id, wire.PeerStream))
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +239,7 @@ func (p *peer) handshakeStream(
 // negotiateStream responds to the query that precedes a peer stream, and returns the following hello and its group.
 func (t *Transport) negotiateStream(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	a := peerquery.ServeStreamSupport(t.cluster.Load(), t.config.ID, t.config.Incarnation)
-	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {
+	if _, err := conn.Write(wire.AppendHelloReply(nil, a)); err != nil {
 		return wire.Hello{}, 0, errQueryServed
 	}
 	h, err := wire.ReadHello(conn)

@@ -67,7 +67,7 @@ func TestPeerStream(t *testing.T) {
 		expectEnd(t, "closed by the other side", there)
 		expectAlive(t, back, from)
 		s := one.Stats()
-		if s.Refused != 0 || one.logs.count("rejected connection") != 0 ||
+		if s.Rejected != 0 || one.logs.count("rejected connection") != 0 ||
 			two.logs.count("rejected connection") != 0 {
 			t.Errorf("%+v\n%s%s", s, one.logs, two.logs)
 		}
@@ -91,7 +91,7 @@ func TestNoListener(t *testing.T) {
 			t.Helper()
 			_, err := one.Dial(t.Context(), 2)
 			if err == nil || !strings.Contains(err.Error(), errNoListener.Error()) ||
-				errors.Is(err, ErrNoConversation) {
+				errors.Is(err, ErrNoPeerStreams) {
 				t.Errorf("%s: %v", when, err)
 			}
 		}
@@ -190,7 +190,7 @@ func TestPeerStreamIsAdmittedAgain(t *testing.T) {
 func TestPeerStreamWithAnEarlierProcess(t *testing.T) {
 	one := start1(t, 1, nil)
 	l := one.Listener()
-	hello := wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 7, Class: wire.Conversation}
+	hello := wire.Hello{ClusterID: cluster, From: 2, To: 1, Boot: 7, Class: wire.PeerStream}
 	openStream := func() (fake, net.Conn) {
 		f := dialAs(t, one, hello).mustAccept()
 		c, err := l.Accept()
@@ -295,7 +295,7 @@ func TestDialInVain(t *testing.T) {
 			c.Peers = map[raft.NodeID]string{
 				3: "silent:1", 4: "nowhere:1", 5: "silent:1", 6: "stranger:1", 7: "three:1",
 			}
-			c.Places = map[raft.NodeID][]string{3: {"stranger:1", "three:1"}}
+			c.KnownAddresses = map[raft.NodeID][]string{3: {"stranger:1", "three:1"}}
 		})
 		if c, err := one.Dial(t.Context(), 3); err != nil {
 			t.Errorf("dialing the peer at its third address: %v", err)
@@ -339,27 +339,27 @@ func TestHostilePeerStreams(t *testing.T) {
 			"nothing":            nil,
 			"no hello":           []byte("GET / HTTP/1.1\r\n\r\n"),
 			"no group":           wire.AppendHello(nil, wire.Hello{Address: "+group:x"}),
-			"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}),
+			"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutPeerStreams}),
 		} {
-			f := n.dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
-			if a := f.readResponse(); a.Verdict != wire.Told || a.Member != 1 || a.ClusterID != cluster {
+			f := n.dialAs(t, one, wire.Hello{Address: wire.AboutPeerStreams})
+			if a := f.readResponse(); a.Verdict != wire.QueryResult || a.Member != 1 || a.ClusterID != cluster {
 				t.Errorf("%s: response %+v", name, a)
 			}
 			f.SetDeadline(time.Now().Add(waitTimeout))
 			f.Write(next) // the other side may disconnect before it has read everything
 			f.waitClosed()
 		}
-		f := n.dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
+		f := n.dialAs(t, one, wire.Hello{Address: wire.AboutPeerStreams})
 		f.readResponse()
 		time.Sleep(time.Millisecond) // or the last rejection may not be counted yet
-		before := one.Stats().Refused
+		before := one.Stats().Rejected
 		f.Close() // it only wanted the response
 		eventually(t, "the unidentified connection is gone", func() bool {
 			one.mu.Lock()
 			defer one.mu.Unlock()
 			return len(one.unidentified) == 0
 		})
-		if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
+		if s := one.Stats(); s.Rejected != before || len(s.Peers) != 0 {
 			t.Errorf("%+v, %d rejected before", s, before)
 		}
 	})

@@ -150,7 +150,7 @@ func (n network) secured(c *TLS, onPlaintext func(address string, cause error)) 
 		onPlaintext(address, err)
 		return dialPlain(ctx, address)
 	}
-	n.handshake = c.Greet
+	n.handshake = c.ServerHandshake
 	return n
 }
 
@@ -207,9 +207,9 @@ func (c *secureConn) awaitCertified() error {
 	return nil
 }
 
-// Greet performs the server-side handshake on conn, which must have a deadline, and returns the connection from which
-// to read the hello. It returns a connection even with an error, and the caller must close that one.
-func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
+// ServerHandshake performs the server-side handshake on conn, which must have a deadline, and returns the connection
+// from which to read the hello. It returns a connection even with an error, and the caller must close that one.
+func (c *TLS) ServerHandshake(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := conn.Read(first); isClosedByPeer(err) {
 		return conn, errNoHandshake

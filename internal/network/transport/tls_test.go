@@ -43,7 +43,7 @@ func secure2(t *testing.T, one, two *TLS) (a, b *member) {
 func waitRejected(t *testing.T, a, b *member, cause string) {
 	t.Helper()
 	b.waitUnreachable(t, a.id)
-	eventually(t, "the connection is counted", func() bool { return a.Refused() > 0 })
+	eventually(t, "the connection is counted", func() bool { return a.RejectedCount() > 0 })
 	eventually(t, "the log says why: "+cause, func() bool {
 		return strings.Contains(a.logs.String(), "from=127.0.0.1 cause=\""+cause)
 	})
@@ -79,7 +79,7 @@ func TestTLS(t *testing.T) {
 			if n := a.logs.count("falling back to plaintext"); n > 0 {
 				t.Errorf("there was a connection without TLS")
 			}
-			if n := a.Refused() + b.Refused(); n > 0 {
+			if n := a.RejectedCount() + b.RejectedCount(); n > 0 {
 				t.Errorf("%d connections were rejected", n)
 			}
 		})
@@ -223,7 +223,7 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 		for _, f := range silent {
 			f.waitClosed()
 		}
-		eventually(t, "all are counted", func() bool { return m.Refused() == 2*unidentifiedMax })
+		eventually(t, "all are counted", func() bool { return m.RejectedCount() == 2*unidentifiedMax })
 		if n := m.logs.count("\n"); n > 3 {
 			t.Errorf("%d lines in the log", n)
 		}
@@ -250,8 +250,8 @@ func TestHealthChecks(t *testing.T) {
 				defer m.mu.Unlock()
 				return len(m.unidentified) == 0
 			})
-			eventually(t, "the intruder is counted", func() bool { return m.Refused() > 0 })
-			if n := m.Refused(); n != 1 || m.logs.count("\n") != 1 {
+			eventually(t, "the intruder is counted", func() bool { return m.RejectedCount() > 0 })
+			if n := m.RejectedCount(); n != 1 || m.logs.count("\n") != 1 {
 				t.Errorf("%d were rejected, and the log says:\n%s", n, m.logs.String())
 			}
 		})
@@ -348,7 +348,7 @@ func TestSlowHandshakeOutlastsAFlood(t *testing.T) {
 	for range 2 * unidentifiedMax {
 		dialRaw(t, m)
 	}
-	eventually(t, "the flood is accepted", func() bool { return m.Refused() > unidentifiedMax })
+	eventually(t, "the flood is accepted", func() bool { return m.RejectedCount() > unidentifiedMax })
 	if !handshakeIsOldest() {
 		t.Error("the handshake was evicted")
 	}
@@ -371,7 +371,7 @@ func TestAbandonedHandshakeIsNoRejection(t *testing.T) {
 			t.Fatal(err)
 		}
 		io.Copy(io.Discard, conn) // the member counts a rejection before it closes the connection
-		if m.Refused() > 0 {
+		if m.RejectedCount() > 0 {
 			t.Errorf("%s the handshake: %s", name, m.logs.String())
 		}
 	}

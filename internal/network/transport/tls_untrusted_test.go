@@ -25,7 +25,7 @@ func handshakeErrors(t *testing.T, dialer, acceptor *TLS) (dialErr, acceptErr er
 		if err == nil {
 			defer conn.Close()
 			conn.SetDeadline(time.Now().Add(time.Minute))
-			_, err = acceptor.Greet(conn)
+			_, err = acceptor.ServerHandshake(conn)
 		}
 		greeted <- err
 	}()

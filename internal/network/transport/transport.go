@@ -34,9 +34,9 @@ type Config struct {
 	Network Network
 	// TLS secures the connections with other members. Without it they use plaintext.
 	TLS *TLS
-	// Former lists the previous cluster IDs: clusters that this member belonged to before it was forced into a new one.
-	// Their members are rejected like those of any other cluster, with a reason that explains what happened.
-	Former []uint64
+	// PreviousIDs lists the previous cluster IDs: clusters that this member belonged to before it was forced into a new
+	// one. Their members are rejected like those of any other cluster, with a reason that explains what happened.
+	PreviousIDs []uint64
 	// Incarnation identifies this member's data directory. Peers receive it, and may reject this member if they know
 	// another.
 	Incarnation uint64
@@ -52,9 +52,9 @@ type Config struct {
 	Peers map[raft.NodeID]string
 	// ListenAlso are further addresses to accept peers' connections on.
 	ListenAlso []string
-	// Places are alternative addresses of members, besides the one that SetPeer names, which is dialed first. A
+	// KnownAddresses are alternative addresses of members, besides the one that SetPeer names, which is dialed first. A
 	// member that restarts at a different address is found there, or announces its new address in its hello.
-	Places map[raft.NodeID][]string
+	KnownAddresses map[raft.NodeID][]string
 	// Seek is an optional peer discovery callback. It returns addresses at which members may be found, without their
 	// IDs. It is called repeatedly while a peer is unreachable or this member has no peers, and must honor ctx.
 	Seek func(ctx context.Context) []string
@@ -85,7 +85,7 @@ type Config struct {
 	// Keys is nil unless this is a server's transport.
 	Keys peerkey.Policy
 	// Serve, if it is set, responds to queries: see peerquery.Serve. It is called concurrently.
-	Serve func(form string) (_ wire.Answer, responds bool)
+	Serve func(form string) (_ wire.HelloReply, responds bool)
 	// Track, if it is set, is called with each packet that is queued for a peer. If it returns a function, that is
 	// called when the connection starts to write the packet. Neither may block, call the transport, or retain any part
 	// of the packet.
@@ -128,10 +128,10 @@ type Handler interface {
 	// in flight are lost. It is called once per failure, so repeatedly while a peer is down. It must not block. Lost
 	// snapshot chunks are not reported: their sender notices the missing responses.
 	Unreachable(peer raft.NodeID)
-	// Refused reports that peer rejected our main connection. The verdict and the reason from its response are
+	// Rejected reports that peer rejected our main connection. The verdict and the reason from its response are
 	// untrusted input. It is called once per rejection, before Unreachable, so repeatedly while the cause lasts. It
 	// must not block.
-	Refused(peer raft.NodeID, verdict wire.Verdict, reason string)
+	Rejected(peer raft.NodeID, verdict wire.Verdict, reason string)
 	// Stamps is called once, by Listen. It returns nil unless the handler is a host.
 	Stamps() stamp.Tracker
 }

@@ -19,7 +19,7 @@ type Meeting struct {
 	// Address is the peer's presumed address. It is empty if the peer dialed and advertises none.
 	Address string
 	// Ask sends a query to the peer's presumed address: see the function Ask. Another server may respond there.
-	Ask func(about string) (wire.Answer, error)
+	Ask func(about string) (wire.HelloReply, error)
 	// IsMember is false if members need keys, and the server at that address has none. Its responses must then change
 	// nothing. It may be nil, which means true.
 	IsMember func() bool
@@ -37,9 +37,9 @@ func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, i
 
 func (t *Transport) meeting(ctx context.Context, peer raft.NodeID, address string, isInbound bool) Meeting {
 	m := Meeting{Peer: peer, Called: isInbound, Address: address}
-	m.Ask = func(about string) (wire.Answer, error) {
+	m.Ask = func(about string) (wire.HelloReply, error) {
 		if address == "" {
-			return wire.Answer{}, errNoAddress
+			return wire.HelloReply{}, errNoAddress
 		}
 		return t.askAnybody(ctx, address, about)
 	}

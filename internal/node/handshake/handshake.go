@@ -31,9 +31,9 @@ type Member interface {
 	// HasOtherKey reports whether a peer that has a leader rejects this member, because its configuration with this
 	// index pins another key.
 	HasOtherKey(m transport.Meeting, at raft.Index) bool
-	// BegunTwice and Supersede stop it, now and at all later starts. A witness is verified unless it lacks a key that
-	// this member requires.
-	BegunTwice(witness raft.NodeID, isVerified bool)
+	// BootstrappedTwice and Supersede stop it, now and at all later starts. A witness is verified unless it lacks a key
+	// that this member requires.
+	BootstrappedTwice(witness raft.NodeID, isVerified bool)
 	Supersede(witness raft.NodeID)
 	// Lost reports that the cluster lists another data directory. An empty member stops, or asks to replace that.
 	Lost(witness raft.NodeID)
@@ -178,7 +178,7 @@ func (g *Guard) yield(m meeting, own State) {
 	isVerified := isMember(m)
 	//mutant:true 1 any-server-stops-a-sole-member
 	if isVerified || needsNoKey {
-		g.member.BegunTwice(m.Peer, isVerified)
+		g.member.BootstrappedTwice(m.Peer, isVerified)
 	}
 }
 

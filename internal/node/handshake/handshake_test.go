@@ -73,10 +73,10 @@ func (p *pair) State() State {
 
 func (p *pair) HasOtherKey(transport.Meeting, raft.Index) bool { return p.has("other-key") }
 
-func (p *pair) IsRejectedBy(raft.NodeID) bool { return p.has("rejected") }
-func (p *pair) BegunTwice(raft.NodeID, bool)  { p.stoppedAs = ", stops as a duplicate" }
-func (p *pair) Lost(raft.NodeID)              { p.stoppedAs = ", stops as lost" }
-func (p *pair) Supersede(raft.NodeID)         { p.stoppedAs = ", stops as superseded" }
+func (p *pair) IsRejectedBy(raft.NodeID) bool       { return p.has("rejected") }
+func (p *pair) BootstrappedTwice(raft.NodeID, bool) { p.stoppedAs = ", stops as a duplicate" }
+func (p *pair) Lost(raft.NodeID)                    { p.stoppedAs = ", stops as lost" }
+func (p *pair) Supersede(raft.NodeID)               { p.stoppedAs = ", stops as superseded" }
 
 func (p *pair) Describe() lineage.Description {
 	r := lineage.Record{
@@ -105,7 +105,7 @@ func (p *pair) Replace(q peerquery.Replace) peerquery.Replacement {
 	return r
 }
 
-func (p *pair) ask(form string) (a wire.Answer, _ error) {
+func (p *pair) ask(form string) (a wire.HelloReply, _ error) {
 	if p.has("silent") || p.has("hangs-up") {
 		return a, io.EOF
 	}

@@ -89,8 +89,8 @@ func (w *world) Addresses(context.Context) []string {
 	return []string{addressOf(2), addressOf(3), addressOf(4)}
 }
 
-func (w *world) Ask(context.Context, string, string) (wire.Answer, error) {
-	return wire.Answer{}, errors.ErrUnsupported
+func (w *world) Ask(context.Context, string, string) (wire.HelloReply, error) {
+	return wire.HelloReply{}, errors.ErrUnsupported
 }
 
 func (w *world) Connect(_ context.Context, address string) (net.Conn, error) {
@@ -106,7 +106,7 @@ func (w *world) Connect(_ context.Context, address string) (net.Conn, error) {
 		}
 		conn, h, _ := s.secret.Challenge(accepted)
 		a, _ := peerquery.Serve(responder{server: s}, h.Address)
-		conn.Write(wire.AppendAnswer(nil, a))
+		conn.Write(wire.AppendHelloReply(nil, a))
 	}()
 	return dialed, nil
 }

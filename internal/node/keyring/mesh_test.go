@@ -67,10 +67,10 @@ func (m *mesh) find(address string, advances bool) (fakePeer, error) {
 	return fakePeer{}, errors.New("connection refused")
 }
 
-func (m *mesh) Ask(_ context.Context, address, form string) (wire.Answer, error) {
+func (m *mesh) Ask(_ context.Context, address, form string) (wire.HelloReply, error) {
 	p, err := m.find(address, false)
 	if err != nil {
-		return wire.Answer{}, err
+		return wire.HelloReply{}, err
 	}
 	return p.respond(form), nil
 }
@@ -90,13 +90,13 @@ func (m *mesh) Connect(_ context.Context, address string) (net.Conn, error) {
 			accepted.Write(p.logReport())
 		default:
 			conn, h, _ := secrets[p.key].Challenge(accepted)
-			conn.Write(wire.AppendAnswer(nil, p.respond(h.Address)))
+			conn.Write(wire.AppendHelloReply(nil, p.respond(h.Address)))
 		}
 	}()
 	return dialed, nil
 }
 
-func (p fakePeer) respond(form string) wire.Answer {
+func (p fakePeer) respond(form string) wire.HelloReply {
 	a, _ := peerquery.Serve(p, form)
 	return a
 }

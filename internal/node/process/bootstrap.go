@@ -152,7 +152,7 @@ func (p *Process) judgeBootstrap(own *survey.Own, s survey.Survey) error {
 	case p.Host.Replacing(), isLost && p.config.AutoReplace, v.HasOtherMembers:
 		p.rejoin()
 	case isLost:
-		p.Host.Refused(v.By.Member, wire.WrongIncarnation, "it lists another data directory")
+		p.Host.Rejected(v.By.Member, wire.WrongIncarnation, "it lists another data directory")
 	case v.Peers == startup.Unlisted:
 		p.Members.Fail(host.RemovedWhileEmpty(v.By.Member))
 	default:
@@ -201,7 +201,7 @@ func (p *Process) updateHold(own *survey.Own, s survey.Survey) (survey.Verdict, 
 // rejoin ends the hold of a member that must not act as an initial one. ReplaceSelf continues from there.
 func (p *Process) rejoin() {
 	var err error
-	if p.beganAlone { // first: with that marker, a start would take the cluster's log for another bootstrap's
+	if p.bootstrappedAlone { // first: with that marker, a start would take the cluster's log for another bootstrap's
 		p.guard.NotAlone()
 		err = p.Host.NotAlone()
 	}

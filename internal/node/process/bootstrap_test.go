@@ -96,7 +96,7 @@ func (m *emptyMember) fake(text string) process.FakePeer {
 		case "drops-", "drops-+doubt", "drops-#1", "drops-#3":
 			p.Edit = process.Drops(strings.TrimPrefix(word, "drops-"))
 		case "then-foreign", "then-empty": // another server has taken its address at the last query
-			p.Edit = func(form string, a *wire.Answer) bool {
+			p.Edit = func(form string, a *wire.HelloReply) bool {
 				if form == "#3" && word == "then-foreign" {
 					a.ClusterID++
 				} else if form == "#3" {
@@ -131,7 +131,7 @@ func (m *emptyMember) dialFor(to raft.NodeID, cluster uint64, from raft.NodeID) 
 	defer conn.Close()
 	h := wire.Hello{ClusterID: cluster, From: from, To: to, Incarnation: 9, Boot: 9, Address: "w:1"}
 	conn.Write(wire.AppendHello(nil, h))
-	wire.ReadAnswer(conn)
+	wire.ReadHelloReply(conn)
 }
 
 func (m *emptyMember) expect(after time.Duration, want string) {

@@ -27,12 +27,12 @@ type FakePeer struct {
 	// IsOld makes it take a call for an address, as 0.8.0 does.
 	IsOld bool
 	// Edit implies IsOld, and may change a response. If it returns false, the server closes the connection instead.
-	Edit func(form string, a *wire.Answer) bool
+	Edit func(form string, a *wire.HelloReply) bool
 }
 
 // Drops returns the Edit of a server that fails at one query.
-func Drops(query string) func(string, *wire.Answer) bool {
-	return func(form string, _ *wire.Answer) bool { return form != query }
+func Drops(query string) func(string, *wire.HelloReply) bool {
+	return func(form string, _ *wire.HelloReply) bool { return form != query }
 }
 
 // Listen serves port 1 of a host, until the listener is closed or the test ends.
@@ -53,7 +53,7 @@ func (p FakePeer) Listen(t *testing.T, network *memnet.Network, host string) net
 				}
 				a, _ := peerquery.Serve(p, h.Address)
 				if p.Edit == nil || p.Edit(h.Address, &a) {
-					conn.Write(wire.AppendAnswer(nil, a))
+					conn.Write(wire.AppendHelloReply(nil, a))
 				}
 			}
 			conn.Close()

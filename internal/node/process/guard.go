@@ -45,18 +45,18 @@ func (p *Process) lastErrorOf(id raft.NodeID) error {
 	return nil
 }
 
-func (p guarded) BegunTwice(witness raft.NodeID, isVerified bool) {
+func (p guarded) BootstrappedTwice(witness raft.NodeID, isVerified bool) {
 	// First, or a crash could leave a directory that joins another cluster by itself.
 	if !isVerified {
 		p.recordOrWarn(func(f *datadir.Facts) { f.HasUnverifiedWitness = true })
 	}
-	p.Host.BegunTwice(witness)
+	p.Host.BootstrappedTwice(witness)
 }
 
 func (p guarded) Supersede(witness raft.NodeID) { p.Directories().Supersede(witness) }
 
 func (p guarded) Lost(witness raft.NodeID) {
-	p.Host.Refused(witness, wire.WrongIncarnation, "it lists another data directory")
+	p.Host.Rejected(witness, wire.WrongIncarnation, "it lists another data directory")
 }
 
 // Directories returns the host's record of unusable data directories.
@@ -67,7 +67,7 @@ func (p *Process) newGuard() *handshake.Guard {
 	p.migration = dir.Record().Migration
 	p.isMigrated = dir.BlocksEtcd || p.migration.Index != 0
 	return handshake.NewGuard(guarded{p}, lineage.Record{
-		Previous: p.Host.Former(), Migration: p.migration, Alone: p.beganAlone,
+		Previous: p.Host.PreviousIDs(), Migration: p.migration, Alone: p.bootstrappedAlone,
 		Membership: lineage.MembershipOf(p.Members.Configuration()),
 	})
 }
@@ -79,7 +79,8 @@ func (p *Process) vet(m transport.Meeting) error {
 		return p.guard.Vet(m)
 	}
 	p.noteWitness(m)
-	if p.beganAlone && p.BootstrapHold() != nil { // the guard would stop it for good, although it has not bootstrapped
+	if p.bootstrappedAlone && p.BootstrapHold() != nil {
+		// The guard would stop it for good, although it has not bootstrapped.
 		return nil
 	}
 	return p.guard.Vet(m)

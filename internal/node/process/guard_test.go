@@ -20,9 +20,9 @@ import (
 // TestWhenTheGuardVetsAPeer: this guard rejects every peer, because none responds.
 func TestWhenTheGuardVetsAPeer(t *testing.T) {
 	for name, test := range map[string]struct {
-		isHeld, beganAlone  bool
-		peer                raft.NodeID
-		isVetted, isWitness bool
+		isHeld, bootstrappedAlone bool
+		peer                      raft.NodeID
+		isVetted, isWitness       bool
 	}{
 		"running":               {false, false, 9, true, false},
 		"running alone":         {false, true, 9, true, false},
@@ -31,13 +31,13 @@ func TestWhenTheGuardVetsAPeer(t *testing.T) {
 		"held, the only member": {true, true, 9, false, true},
 	} {
 		withRecovered(t, name, func(t *testing.T, p *Process, _ *memnet.Network) {
-			p.replacer, p.beganAlone = newReplacer(p.config, p.Host.Identity(), nil), test.beganAlone
+			p.replacer, p.bootstrappedAlone = newReplacer(p.config, p.Host.Identity(), nil), test.bootstrappedAlone
 			p.guard = handshake.NewGuard(guarded{p}, lineage.Record{Alone: true})
 			p.config.Bootstrap = &BootstrapConfig{PeerWait: time.Second}
 			if p.holdBootstrap(); !test.isHeld {
 				p.endBootstrapHold()
 			}
-			silent := func(string) (wire.Answer, error) { return wire.Answer{}, io.EOF }
+			silent := func(string) (wire.HelloReply, error) { return wire.HelloReply{}, io.EOF }
 			err := p.vet(transport.Meeting{Peer: test.peer, Address: "w:1", Called: true, Ask: silent})
 			if (err != nil) != test.isVetted || (len(p.bootstrap.witnesses) > 0) != test.isWitness {
 				t.Errorf("got %v, and the witnesses %v", err, p.bootstrap.witnesses)
@@ -55,7 +55,7 @@ func TestGuardStopsTheMember(t *testing.T) {
 		report func(guarded, raft.NodeID)
 		want   error
 	}{
-		"a duplicate": {func(g guarded, id raft.NodeID) { g.BegunTwice(id, true) }, host.ErrDuplicateBootstrap},
+		"a duplicate": {func(g guarded, id raft.NodeID) { g.BootstrappedTwice(id, true) }, host.ErrDuplicateBootstrap},
 		"superseded":  {guarded.Supersede, host.ErrFailed},
 	} {
 		withRecovered(t, name, func(t *testing.T, p *Process, _ *memnet.Network) {

@@ -34,9 +34,9 @@ func (d *failingDialer) Connect(_ context.Context, address string) (net.Conn, er
 	return nil, io.EOF
 }
 
-func (d *failingDialer) Ask(ctx context.Context, address, _ string) (wire.Answer, error) {
+func (d *failingDialer) Ask(ctx context.Context, address, _ string) (wire.HelloReply, error) {
 	_, err := d.Connect(ctx, address)
-	return wire.Answer{}, err
+	return wire.HelloReply{}, err
 }
 
 // startPinning runs the keyring of a leader. It calls onPin instead of changing the members.

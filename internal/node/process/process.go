@@ -45,11 +45,11 @@ type Process struct {
 	migration  lineage.Migration
 	isMigrated bool
 
-	hasRun         bool // an earlier start has used the data directory
-	beganAlone     bool
-	guard          *handshake.Guard
-	membersChanged chan struct{} // capacity 1: signals a membership change in any group
-	reviewDue      chan struct{} // capacity 1: signals that too, and a change of a leader
+	hasRun            bool // an earlier start has used the data directory
+	bootstrappedAlone bool
+	guard             *handshake.Guard
+	membersChanged    chan struct{} // capacity 1: signals a membership change in any group
+	reviewDue         chan struct{} // capacity 1: signals that too, and a change of a leader
 
 	bootstrap  bootstrap
 	youth      youth
@@ -126,7 +126,7 @@ func (p *Process) Prepare(ctx context.Context, given raft.Configuration) (initia
 		return initial, err
 	}
 	p.holdBootstrap()
-	p.beganAlone, err = p.Host.BeganAlone(initial)
+	p.bootstrappedAlone, err = p.Host.BootstrappedAlone(initial)
 	return initial, err
 }
 
@@ -177,7 +177,7 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 		p.Go(p.countYouth)
 		p.Go(p.watchForOtherCluster)
 	}
-	if p.beganAlone {
+	if p.bootstrappedAlone {
 		p.Go(p.awaitVoter)
 	}
 	return nil
@@ -185,7 +185,7 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 
 func (p *Process) listen() (err error) {
 	t, id := p.config.Config, p.Host.Identity()
-	t.ClusterID, t.Former, t.Incarnation = id.ClusterID, p.Host.Former(), id.Incarnation
+	t.ClusterID, t.PreviousIDs, t.Incarnation = id.ClusterID, p.Host.PreviousIDs(), id.Incarnation
 	if p.config.IsTraced {
 		t.Track = p.Host.Track
 	}
@@ -197,7 +197,7 @@ func (p *Process) listen() (err error) {
 	t.Misdirected, t.CheckRelease = p.guard.VetMisdirected, p.checkRelease
 	t.Foreign = p.vetForeign
 	listening := make(chan struct{})
-	t.Serve = func(query string) (wire.Answer, bool) {
+	t.Serve = func(query string) (wire.HelloReply, bool) {
 		// A query may arrive before Listen has returned.
 		<-listening
 		return peerquery.Serve(responder{p}, query)

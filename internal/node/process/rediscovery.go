@@ -35,11 +35,11 @@ type AddressEditor interface {
 // initialConfiguration returns the initial configuration, and sets previousAddress to this member's address in the
 // stored one.
 func (p *Process) initialConfiguration(given raft.Configuration) (initial raft.Configuration, err error) {
-	stored, err := p.Host.Founders(raft.Configuration{})
+	stored, err := p.Host.InitialMembers(raft.Configuration{})
 	if err != nil {
 		return given, err
 	}
-	initial, err = p.Host.Founders(given)
+	initial, err = p.Host.InitialMembers(given)
 	self, _ := stored.Member(p.config.ID)
 	if len(stored.Members) == 0 {
 		self, _ = initial.Member(p.config.ID)

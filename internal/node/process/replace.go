@@ -81,7 +81,7 @@ func (p *Process) awaitLost() bool {
 		case !p.replacer.pause(p.Ctx) || p.Members.Err() != nil:
 			return false
 		case p.Members.Status().LastIndex == 0 && p.replacer.isLost(p.Ctx): // with Config.Join it dials no peer
-			p.Host.Refused(0, wire.WrongIncarnation, "a peer lists another data directory")
+			p.Host.Rejected(0, wire.WrongIncarnation, "a peer lists another data directory")
 		}
 	}
 }

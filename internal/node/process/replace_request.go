@@ -85,7 +85,7 @@ func (r *replacer) inboundAddresses() []string {
 // configuredPeers returns the addresses of other members that the configuration leads to, and the additional ones.
 func (c Config) configuredPeers(ctx context.Context, additional ...string) []string {
 	all := slices.AppendSeq(additional, maps.Values(c.Addresses))
-	for _, addresses := range c.Places {
+	for _, addresses := range c.KnownAddresses {
 		all = append(all, addresses...)
 	}
 	if c.Seek != nil {
@@ -249,7 +249,7 @@ func (c Config) whileStopped() transport.Config {
 	return transport.Config{
 		ID: c.ID, Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS,
 		RTT: c.RTT, Logger: slog.New(slog.DiscardHandler),
-		Serve: func(form string) (wire.Answer, bool) {
+		Serve: func(form string) (wire.HelloReply, bool) {
 			return peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, form)
 		},
 	}
@@ -258,7 +258,7 @@ func (c Config) whileStopped() transport.Config {
 // noHandler is the transport.Handler of a transport that accepts no peer.
 type noHandler struct{}
 
-func (noHandler) Receive(raft.NodeID, []wire.Packet)        {}
-func (noHandler) Stamps() stamp.Tracker                     { return nil }
-func (noHandler) Unreachable(raft.NodeID)                   {}
-func (noHandler) Refused(raft.NodeID, wire.Verdict, string) {}
+func (noHandler) Receive(raft.NodeID, []wire.Packet)         {}
+func (noHandler) Stamps() stamp.Tracker                      { return nil }
+func (noHandler) Unreachable(raft.NodeID)                    {}
+func (noHandler) Rejected(raft.NodeID, wire.Verdict, string) {}

@@ -43,7 +43,7 @@ func TestFailedMemberReportsLostDisk(t *testing.T) {
 	if p.Members, err = h.Join(SoleGroup, config, unusedMachine{}); err != nil {
 		t.Fatal(err)
 	}
-	h.BegunTwice(2)
+	h.BootstrappedTwice(2)
 	if err := p.admit(2, 7); !errors.Is(err, transport.ErrUnknownSender) {
 		t.Errorf("the listed directory: %v", err)
 	}

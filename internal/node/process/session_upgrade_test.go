@@ -71,8 +71,8 @@ func (c *upgradingCluster) startOldThird() *transport.Transport {
 	old, err := transport.Listen(transport.Config{
 		ID: 3, ClusterID: c.configs[0].Cluster(), Incarnation: c.nodes[0].Status().Members[2].Incarnation,
 		Listen: "c:1", Network: c.network.Host("c"), Logger: slog.New(slog.DiscardHandler),
-		Serve: func(form string) (wire.Answer, bool) {
-			a := wire.Answer{Verdict: wire.Told, ClusterID: c.configs[0].Cluster(), At: 7}
+		Serve: func(form string) (wire.HelloReply, bool) {
+			a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: c.configs[0].Cluster(), At: 7}
 			if form == "+release" || form == "" {
 				a.Member = 3
 			}
@@ -88,10 +88,10 @@ func (c *upgradingCluster) startOldThird() *transport.Transport {
 
 type ignorePackets struct{}
 
-func (ignorePackets) Receive(raft.NodeID, []wire.Packet)        {}
-func (ignorePackets) Stamps() stamp.Tracker                     { return nil }
-func (ignorePackets) Unreachable(raft.NodeID)                   {}
-func (ignorePackets) Refused(raft.NodeID, wire.Verdict, string) {}
+func (ignorePackets) Receive(raft.NodeID, []wire.Packet)         {}
+func (ignorePackets) Stamps() stamp.Tracker                      { return nil }
+func (ignorePackets) Unreachable(raft.NodeID)                    {}
+func (ignorePackets) Rejected(raft.NodeID, wire.Verdict, string) {}
 
 // expectIDs registers a session on each of the first two members.
 func (c *upgradingCluster) expectIDs(when string, areRandom bool) {

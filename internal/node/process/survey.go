@@ -15,7 +15,7 @@ import (
 // surveyed returns what this member knows without its peers.
 func (p *Process) surveyed(dir datadir.Kind) survey.Own {
 	own := survey.Own{Dir: dir, Record: guarded{p}.State().Record, List: p.config.List, Process: p.nonce}
-	own.Previous = p.Host.Former()
+	own.Previous = p.Host.PreviousIDs()
 	return own
 }
 

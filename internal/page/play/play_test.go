@@ -37,7 +37,7 @@ const storyMax = 30 * time.Second
 func playStory(t *testing.T, s Story) (ms []Moment, left int) {
 	t.Helper()
 	p := open(t, Run{Seed: s.Seed, Calm: true, Members: s.Members, Story: &s})
-	for !p.Told() && p.run.Now() < storyMax {
+	for !p.IsStoryOver() && p.run.Now() < storyMax {
 		ms = append(ms, p.On(storyMax, 1)...)
 	}
 	return ms, len(p.story.Beats)
@@ -162,8 +162,8 @@ func TestActing(t *testing.T) {
 	if at := p.run.Steps(); at != 20 {
 		t.Errorf("it is at step %d", at)
 	}
-	if m := p.Do("kill.n1"); m.Wrong != "" || m.Step != 20 || len(m.Lines) == 0 || !p.Told() {
-		t.Errorf("%+v; the story has ended: %v", m, p.Told())
+	if m := p.Do("kill.n1"); m.Wrong != "" || m.Step != 20 || len(m.Lines) == 0 || !p.IsStoryOver() {
+		t.Errorf("%+v; the story has ended: %v", m, p.IsStoryOver())
 	}
 	if m := p.Do("kill.n1"); m.Wrong != "n1 is down" || len(m.Lines) > 0 {
 		t.Errorf("%+v", m)

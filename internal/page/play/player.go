@@ -121,8 +121,8 @@ func (p *Player) act(action string) Moment {
 }
 
 // Over reports whether the run has ended, and Told whether its story has ended.
-func (p *Player) Over() bool { return p.over }
-func (p *Player) Told() bool { return p.story == nil || len(p.story.Beats) == 0 }
+func (p *Player) Over() bool        { return p.over }
+func (p *Player) IsStoryOver() bool { return p.story == nil || len(p.story.Beats) == 0 }
 
 // Trace returns the hash of all events so far.
 func (p *Player) Trace() uint64 { return p.run.Trace() }

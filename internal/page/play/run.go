@@ -39,14 +39,14 @@ func (r Run) open(trace io.Writer) (source, error) {
 		if r.Members < 1 {
 			return nil, errors.New("a cluster needs at least one member")
 		}
-		return guided.BeginCalm(plan.Options{Seed: r.Seed, Members: r.Members, Trace: trace})
+		return guided.StartCalm(plan.Options{Seed: r.Seed, Members: r.Members, Trace: trace})
 	}
 	o, err := options(strings.Fields(r.Flags))
 	if err != nil {
 		return nil, err
 	}
 	o.Seed, o.Trace = r.Seed, trace
-	return guided.Begin(o)
+	return guided.Start(o)
 }
 
 // Parse extracts the run from the replay command that a failure prints, or from a part of it: go test ./sim -run Seeds

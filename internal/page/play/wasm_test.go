@@ -41,12 +41,12 @@ var committed = wasm{loader: "../static/wasm_exec.js", binary: "../static/play.w
 func TestCommittedWasmPlaysStories(t *testing.T) {
 	runs := storyRuns(t)
 	for i, got := range committed.play(t, runs, wasmPlays) {
-		if !got.Told { // playing all stories this long would triple the test's time
+		if !got.IsStoryOver { // playing all stories this long would triple the test's time
 			got = committed.play(t, runs[i:i+1], storyMax)[0]
 		}
 		story := *runs[i].Story
 		checkMoments(t, story, got.Moments)
-		if !got.Told {
+		if !got.IsStoryOver {
 			t.Errorf("%s does not reach its end with the committed binary: choose another seed", story.Name)
 		}
 	}
@@ -118,8 +118,8 @@ func buildWasm(t testing.TB) wasm {
 
 // played is the result of the function "on".
 type played struct {
-	Moments []Moment
-	Told    bool
+	Moments     []Moment
+	IsStoryOver bool
 }
 
 // play plays each run up to a simulated time.

@@ -26,7 +26,7 @@
 //	                end it has written itself. Resumption and recovery treat it as Forked.
 //
 // A handshake compares twice: the configurations (internal/node/handshake), and then the fingerprints
-// (internal/host/history). It looks only for differences, so its usual result is Unknown. Raft does the rest.
+// (internal/host/revert). It looks only for differences, so its usual result is Unknown. Raft does the rest.
 //
 // These checks look similar, but ask other questions:
 //

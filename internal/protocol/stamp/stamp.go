@@ -1,4 +1,4 @@
-// Package stamp connects the host's detection of reverted data directories (internal/host/history) to the transport and
+// Package stamp connects the host's detection of reverted data directories (internal/host/revert) to the transport and
 // to the simulator.
 package stamp
 

@@ -14,11 +14,11 @@ import (
 // Version is the protocol version of the hello's body, of frames and of packets. Both ends must use the same one.
 const Version = 1
 
-// Hello is the first handshake message, sent by the dialer of a connection. The acceptor replies with an Answer. If
+// Hello is the first handshake message, sent by the dialer of a connection. The acceptor replies with an HelloReply. If
 // that accepts the connection, the dialer then sends frames.
 //
 // A Hello whose ClusterID and From are zero is a query, which Address encodes: see package peerquery. The response has
-// the verdict Result or Told, and the connection is closed. See also AboutConversations.
+// the verdict Result or QueryResult, and the connection is closed. See also AboutPeerStreams.
 type Hello struct {
 	ClusterID   uint64
 	From, To    raft.NodeID
@@ -60,19 +60,19 @@ const (
 	Classes = iota // the number of these classes
 )
 
-// Conversation is the class of a peer stream. Once accepted, the connection belongs to the applications of the two
+// PeerStream is the class of a peer stream. Once accepted, the connection belongs to the applications of the two
 // members, and carries no frames. Two members can have many.
-const Conversation Class = 2
+const PeerStream Class = 2
 
 // Control is the class of a connection for copies of small, urgent packets. It is dialed only if the acceptor has
 // offered it on the main connection.
 const Control Class = 3
 
-// AboutConversations is the Address of a query that probes for peer stream support. It precedes a hello of class
-// Conversation, which members of 0.1.0 reject as malformed. They find no member at this address, and close the
+// AboutPeerStreams is the Address of a query that probes for peer stream support. It precedes a hello of class
+// PeerStream, which members of 0.1.0 reject as malformed. They find no member at this address, and close the
 // connection as after any query. A member that supports peer streams responds with its own ID, and reads the hello on
 // the same connection.
-const AboutConversations = "+conversation"
+const AboutPeerStreams = "+conversation"
 
 // AsMember is the Address prefix of a query that only one member may send. That member's ID follows, in hexadecimal,
 // and then a dot. The acceptor verifies the certificate as it does for that member's hello.
@@ -84,7 +84,7 @@ func (c Class) String() string {
 		return "main"
 	case Bulk:
 		return "bulk"
-	case Conversation:
+	case PeerStream:
 		return "conversation"
 	case Control:
 		return "control"
@@ -95,7 +95,7 @@ func (c Class) String() string {
 // Verdict is the result of a handshake.
 type Verdict uint8
 
-// The verdicts. With a rejection, Answer.Reason says what to do.
+// The verdicts. With a rejection, HelloReply.Reason says what to do.
 const (
 	Accepted         Verdict = iota
 	WrongVersion             // the acceptor does not support the hello's version
@@ -103,10 +103,10 @@ const (
 	WrongMember              // the acceptor is not the member that the dialer wanted
 	UnknownSender            // the acceptor accepts no connections from the dialer's ID
 	WrongIncarnation         // the acceptor knows the dialer's ID with another data directory
-	Told                     // the hello was a query, and this is its result, not a rejection
+	QueryResult              // the hello was a query, and this is its result, not a rejection
 	NotTaken                 // the acceptor's application accepts no peer streams, or no more for now
 	ProveKey                 // a TLS handshake with the members' keys follows, and then the hello again
-	Result                   // the hello was a call of package peerquery, and Answer.Body has its result
+	Result                   // the hello was a call of package peerquery, and HelloReply.Body has its result
 )
 
 var verdicts = [...]string{
@@ -116,7 +116,7 @@ var verdicts = [...]string{
 	WrongMember:      "wrong member",
 	UnknownSender:    "unknown sender",
 	WrongIncarnation: "wrong incarnation",
-	Told:             "told",
+	QueryResult:      "told",
 	NotTaken:         "not taken",
 	ProveKey:         "key required",
 	Result:           "result",
@@ -129,15 +129,15 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("Verdict(%d)", uint8(v))
 }
 
-// Answer is the handshake response: the acceptor's reply to a Hello.
-type Answer struct {
+// HelloReply is the acceptor's response to a Hello.
+type HelloReply struct {
 	Verdict Verdict
 	// With Accepted: the acceptor's incarnation and boot ID, and the largest frame payload that it accepts.
 	Incarnation   uint64
 	Boot          uint64
 	FrameBytesMax uint32
-	// With Told: the acceptor's cluster ID, the member at the queried address (or zero), and the log index of the
-	// configuration that this comes from. If two responses disagree, the one with the higher index is right.
+	// With QueryResult: the acceptor's cluster ID, the member at the queried address (or zero), and the log index of
+	// the configuration that this comes from. If two responses disagree, the one with the higher index is right.
 	// Incarnation is then that member's, if it has reported one.
 	ClusterID uint64
 	Member    raft.NodeID
@@ -149,15 +149,15 @@ type Answer struct {
 	Reason string
 }
 
-// ResultBytesMax bounds Answer.Body. Only the sender of a call reads that much.
+// ResultBytesMax bounds HelloReply.Body. Only the sender of a call reads that much.
 const ResultBytesMax = 1<<16 - 1
 
 // IsResponse reports whether a responds to a query, and is no rejection.
-func (a Answer) IsResponse() bool { return a.Verdict == Told || a.Verdict == Result }
+func (a HelloReply) IsResponse() bool { return a.Verdict == QueryResult || a.Verdict == Result }
 
 // bodyBytesMax returns the limit of a handshake message.
 func bodyBytesMax(magic string, v Verdict) int {
-	if magic == answerMagic && v == Result {
+	if magic == replyMagic && v == Result {
 		return ResultBytesMax
 	}
 	return handshakeBodyMax
@@ -174,8 +174,8 @@ var ErrVersion = errors.New("another version of the protocol")
 //
 //	magic [4] | version u8 | verdict u8 (0 in a Hello) | body length u16 | body | crc32c u32 of all before it
 const (
-	helloMagic  = "BLSh"
-	answerMagic = "BLSa"
+	helloMagic = "BLSh"
+	replyMagic = "BLSa"
 
 	wantsKeysBit = 0x80 // in the byte of a hello's class
 
@@ -183,7 +183,7 @@ const (
 	handshakeCRCBytes  = 4
 	helloFixedBytes    = 41 // of a hello's body; the address is the rest
 	acceptedBodyBytes  = 20
-	toldBodyBytes      = 32
+	queryResultBytes   = 32
 	reasonBytesMax     = 512
 	handshakeBodyMax   = 1024 // the most that a reader accepts from an unidentified connection, in any version
 )
@@ -207,25 +207,25 @@ func AppendHello(b []byte, h Hello) []byte {
 	return handshakeCRC(b, start)
 }
 
-// AppendAnswer appends the encoding of the handshake response a to b.
-func AppendAnswer(b []byte, a Answer) []byte {
+// AppendHelloReply appends the encoding of the handshake response a to b.
+func AppendHelloReply(b []byte, a HelloReply) []byte {
 	start := len(b)
 	switch a.Verdict {
 	case Accepted:
-		b = handshakeHead(b, answerMagic, Accepted, acceptedBodyBytes)
+		b = handshakeHead(b, replyMagic, Accepted, acceptedBodyBytes)
 		b = binary.LittleEndian.AppendUint64(b, a.Incarnation)
 		b = binary.LittleEndian.AppendUint64(b, a.Boot)
 		b = binary.LittleEndian.AppendUint32(b, a.FrameBytesMax)
-	case Told:
-		b = handshakeHead(b, answerMagic, Told, toldBodyBytes)
+	case QueryResult:
+		b = handshakeHead(b, replyMagic, QueryResult, queryResultBytes)
 		for _, v := range [...]uint64{a.ClusterID, uint64(a.Member), a.Incarnation, uint64(a.At)} {
 			b = binary.LittleEndian.AppendUint64(b, v)
 		}
 	case Result:
-		b = append(handshakeHead(b, answerMagic, Result, len(a.Body)), a.Body...)
+		b = append(handshakeHead(b, replyMagic, Result, len(a.Body)), a.Body...)
 	default:
 		reason := a.Reason[:min(len(a.Reason), reasonBytesMax)]
-		b = append(handshakeHead(b, answerMagic, a.Verdict, len(reason)), reason...)
+		b = append(handshakeHead(b, replyMagic, a.Verdict, len(reason)), reason...)
 	}
 	return handshakeCRC(b, start)
 }
@@ -277,37 +277,38 @@ func ReadHello(r io.Reader) (Hello, error) {
 	}, nil
 }
 
-// ReadAnswer reads a handshake response and nothing after it. A rejection is not an error. Errors are ReadHello's.
-func ReadAnswer(r io.Reader) (Answer, error) {
-	g, err := readHandshake(r, answerMagic, "answer")
+// ReadHelloReply reads a handshake response and nothing after it. A rejection is not an error. Errors are ReadHello's.
+func ReadHelloReply(r io.Reader) (HelloReply, error) {
+	g, err := readHandshake(r, replyMagic, "answer")
 	if err != nil {
-		return Answer{}, err
+		return HelloReply{}, err
 	}
-	if g.verdict != Accepted && g.verdict != Told && g.verdict != Result {
+	if g.verdict != Accepted && g.verdict != QueryResult && g.verdict != Result {
 		if len(g.body) > reasonBytesMax {
-			return Answer{}, fmt.Errorf("%w: rejection with a reason of %d bytes", ErrMalformed, len(g.body))
+			return HelloReply{}, fmt.Errorf("%w: rejection with a reason of %d bytes", ErrMalformed, len(g.body))
 		}
-		return Answer{Verdict: g.verdict, Reason: string(g.body)}, nil
+		return HelloReply{Verdict: g.verdict, Reason: string(g.body)}, nil
 	}
 	if g.version != Version {
-		return Answer{}, fmt.Errorf("%w: %d, this member speaks %d", ErrVersion, g.version, Version)
+		return HelloReply{}, fmt.Errorf("%w: %d, this member speaks %d", ErrVersion, g.version, Version)
 	}
 	if g.verdict == Result {
-		return Answer{Verdict: Result, Body: string(g.body)}, nil
+		return HelloReply{Verdict: Result, Body: string(g.body)}, nil
 	}
-	if want := map[Verdict]int{Accepted: acceptedBodyBytes, Told: toldBodyBytes}[g.verdict]; len(g.body) != want {
-		return Answer{}, fmt.Errorf("%w: handshake response with a body of %d bytes", ErrMalformed, len(g.body))
+	want := map[Verdict]int{Accepted: acceptedBodyBytes, QueryResult: queryResultBytes}[g.verdict]
+	if len(g.body) != want {
+		return HelloReply{}, fmt.Errorf("%w: handshake response with a body of %d bytes", ErrMalformed, len(g.body))
 	}
-	if g.verdict == Told {
-		return Answer{
-			Verdict:     Told,
+	if g.verdict == QueryResult {
+		return HelloReply{
+			Verdict:     QueryResult,
 			ClusterID:   binary.LittleEndian.Uint64(g.body),
 			Member:      raft.NodeID(binary.LittleEndian.Uint64(g.body[8:])),
 			Incarnation: binary.LittleEndian.Uint64(g.body[16:]),
 			At:          raft.Index(binary.LittleEndian.Uint64(g.body[24:])),
 		}, nil
 	}
-	return Answer{
+	return HelloReply{
 		Verdict:       Accepted,
 		Incarnation:   binary.LittleEndian.Uint64(g.body),
 		Boot:          binary.LittleEndian.Uint64(g.body[8:]),

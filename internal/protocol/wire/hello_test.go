@@ -24,8 +24,8 @@ var hellos = []struct {
 		ClusterID: 0x1122334455667788, From: 1, To: 3, Incarnation: 0xcafe, Boot: 0xb007, Address: "n1.example:7400",
 	}},
 	{"hello of a conversation",
-		Hello{ClusterID: 0x1122334455667788, From: 1, To: 3, Incarnation: 0xcafe, Boot: 0xb007, Class: Conversation}},
-	{"question about conversations", Hello{Address: AboutConversations}},
+		Hello{ClusterID: 0x1122334455667788, From: 1, To: 3, Incarnation: 0xcafe, Boot: 0xb007, Class: PeerStream}},
+	{"question about conversations", Hello{Address: AboutPeerStreams}},
 	{"question", Hello{Address: "n1.example:7400"}},
 	{"hello largest", Hello{
 		ClusterID: math.MaxUint64, From: math.MaxUint64, To: math.MaxUint64,
@@ -36,17 +36,19 @@ var hellos = []struct {
 
 var answers = []struct {
 	name string
-	a    Answer
+	a    HelloReply
 }{
-	{"answer accepted", Answer{Verdict: Accepted, Incarnation: 0xbeef, Boot: 0xb008, FrameBytesMax: 64 << 20}},
-	{"answer wrong version", Answer{Verdict: WrongVersion, Reason: "speaks version 2, this member speaks 1"}},
-	{"answer wrong cluster", Answer{Verdict: WrongCluster, Reason: "cluster 7 here"}},
-	{"answer wrong member", Answer{Verdict: WrongMember, Reason: "n2 here"}},
-	{"answer unknown sender", Answer{Verdict: UnknownSender, Reason: "no n9"}},
-	{"answer wrong incarnation", Answer{Verdict: WrongIncarnation, Reason: "wiped"}},
-	{"answer told", Answer{Verdict: Told, ClusterID: 0x1122334455667788, Member: 3, Incarnation: 0xcafe, At: 7}},
-	{"answer not taken", Answer{Verdict: NotTaken, Reason: "no listener"}},
-	{"answer of a later verdict", Answer{Verdict: 77}},
+	{"answer accepted", HelloReply{Verdict: Accepted, Incarnation: 0xbeef, Boot: 0xb008, FrameBytesMax: 64 << 20}},
+	{"answer wrong version", HelloReply{Verdict: WrongVersion, Reason: "speaks version 2, this member speaks 1"}},
+	{"answer wrong cluster", HelloReply{Verdict: WrongCluster, Reason: "cluster 7 here"}},
+	{"answer wrong member", HelloReply{Verdict: WrongMember, Reason: "n2 here"}},
+	{"answer unknown sender", HelloReply{Verdict: UnknownSender, Reason: "no n9"}},
+	{"answer wrong incarnation", HelloReply{Verdict: WrongIncarnation, Reason: "wiped"}},
+	{"answer told", HelloReply{
+		Verdict: QueryResult, ClusterID: 0x1122334455667788, Member: 3, Incarnation: 0xcafe, At: 7,
+	}},
+	{"answer not taken", HelloReply{Verdict: NotTaken, Reason: "no listener"}},
+	{"answer of a later verdict", HelloReply{Verdict: 77}},
 }
 
 func TestHelloGolden(t *testing.T) {
@@ -55,7 +57,7 @@ func TestHelloGolden(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("%s: %x", c.name, AppendHello(nil, c.h)))
 	}
 	for _, c := range answers {
-		lines = append(lines, fmt.Sprintf("%s: %x", c.name, AppendAnswer(nil, c.a)))
+		lines = append(lines, fmt.Sprintf("%s: %x", c.name, AppendHelloReply(nil, c.a)))
 	}
 	want := golden(t, "hello.golden", lines)
 	if len(want) != len(lines) {
@@ -78,7 +80,7 @@ func TestHelloGolden(t *testing.T) {
 				t.Errorf("read %+v, %v; want %+v", h, err, hellos[i].h)
 			}
 		} else {
-			a, err := ReadAnswer(iotest.OneByteReader(r))
+			a, err := ReadHelloReply(iotest.OneByteReader(r))
 			if err != nil || a != answers[i-len(hellos)].a {
 				t.Errorf("read %+v, %v; want %+v", a, err, answers[i-len(hellos)].a)
 			}
@@ -114,7 +116,7 @@ func TestHandshakeRejects(t *testing.T) {
 		{"cut in the head", hello[:5], io.ErrUnexpectedEOF, "hello"},
 		{"cut after the head", hello[:handshakeHeadBytes], io.ErrUnexpectedEOF, "hello"},
 		{"cut in the checksum", hello[:len(hello)-1], io.ErrUnexpectedEOF, "hello"},
-		{"an answer", AppendAnswer(nil, answers[0].a), ErrMalformed, `starts with "BLSa"`},
+		{"an answer", AppendHelloReply(nil, answers[0].a), ErrMalformed, `starts with "BLSa"`},
 		{"a web browser", []byte("GET / HTTP/1.1\r\n\r\n"), ErrMalformed, `starts with "GET "`},
 		{"too long", append([]byte("BLSh\x01\x00\xff\xff"), make([]byte, 70_000)...), ErrMalformed, "65535 bytes"},
 		{"wrong checksum", append(bytes.Clone(hello[:len(hello)-1]), hello[len(hello)-1]^1), ErrMalformed, "checksum"},
@@ -139,33 +141,33 @@ func TestHandshakeRejects(t *testing.T) {
 			t.Errorf("%s: %+v, %v; want %v with %q", c.name, h, err, c.is, c.want)
 		}
 	}
-	accepted := AppendAnswer(nil, answers[0].a)
-	if _, err := ReadAnswer(bytes.NewReader(patched(accepted, 4, 9))); !errors.Is(err, ErrVersion) {
+	accepted := AppendHelloReply(nil, answers[0].a)
+	if _, err := ReadHelloReply(bytes.NewReader(patched(accepted, 4, 9))); !errors.Is(err, ErrVersion) {
 		t.Errorf("accepted by a later version: %v", err)
 	}
-	told := AppendAnswer(nil, Answer{Verdict: Told})
+	told := AppendHelloReply(nil, HelloReply{Verdict: QueryResult})
 	for _, c := range []struct {
 		b    []byte
 		want error
 	}{
 		{patched(told, 4, 9), ErrVersion},
-		{patched(accepted, 5, byte(Told)), ErrMalformed},
+		{patched(accepted, 5, byte(QueryResult)), ErrMalformed},
 		{patched(told, 5, byte(Accepted)), ErrMalformed},
 	} {
-		if _, err := ReadAnswer(bytes.NewReader(c.b)); !errors.Is(err, c.want) {
+		if _, err := ReadHelloReply(bytes.NewReader(c.b)); !errors.Is(err, c.want) {
 			t.Errorf("%x: %v, want %v", c.b, err, c.want)
 		}
 	}
 	// A rejection must be readable whatever version it comes from: it is how versions recognize each other.
-	a, err := ReadAnswer(bytes.NewReader(patched(AppendAnswer(nil, answers[1].a), 4, 9)))
+	a, err := ReadHelloReply(bytes.NewReader(patched(AppendHelloReply(nil, answers[1].a), 4, 9)))
 	if err != nil || a != answers[1].a {
 		t.Errorf("rejection by a later version: %+v, %v", a, err)
 	}
 }
 
 func TestLongReasonIsCut(t *testing.T) {
-	b := AppendAnswer(nil, Answer{Verdict: WrongMember, Reason: strings.Repeat("x", 70_000)})
-	a, err := ReadAnswer(bytes.NewReader(b))
+	b := AppendHelloReply(nil, HelloReply{Verdict: WrongMember, Reason: strings.Repeat("x", 70_000)})
+	a, err := ReadHelloReply(bytes.NewReader(b))
 	if err != nil || len(a.Reason) != reasonBytesMax {
 		t.Errorf("a reason of %d bytes, %v", len(a.Reason), err)
 	}
@@ -176,7 +178,7 @@ func FuzzGreeting(f *testing.F) {
 		f.Add(AppendHello(nil, c.h))
 	}
 	for _, c := range answers {
-		f.Add(AppendAnswer(nil, c.a))
+		f.Add(AppendHelloReply(nil, c.a))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// A fuzzer does not find valid checksums, so also try the input with a correct one.
@@ -187,8 +189,8 @@ func FuzzGreeting(f *testing.F) {
 					t.Fatalf("accepted a second form of %+v: %x", h, b)
 				}
 			}
-			if a, err := ReadAnswer(bytes.NewReader(b)); err == nil {
-				if again := AppendAnswer(nil, a); !bytes.HasPrefix(b, again[:4]) || len(again) > len(b) {
+			if a, err := ReadHelloReply(bytes.NewReader(b)); err == nil {
+				if again := AppendHelloReply(nil, a); !bytes.HasPrefix(b, again[:4]) || len(again) > len(b) {
 					t.Fatalf("accepted a second form of %+v: %x", a, b)
 				}
 			}

@@ -20,8 +20,8 @@ const (
 	RecordEntries RecordKind = 1
 	// RecordState sets a group's term and vote. They share a record, so that they are stored atomically.
 	RecordState RecordKind = 2
-	// RecordBegin sets the first index of a group's log. Earlier entries may be discarded.
-	RecordBegin RecordKind = 4
+	// RecordFirstIndex sets the first index of a group's log. Earlier entries may be discarded.
+	RecordFirstIndex RecordKind = 4
 	// RecordGroup is a checkpoint of a group's state, except its entries, which are in other records. It changes
 	// nothing.
 	RecordGroup RecordKind = 6
@@ -42,12 +42,12 @@ type Record struct {
 	HardState raft.HardState // of RecordState and RecordGroup
 	Entries   []raft.Entry   // of RecordEntries and RecordMoved: at least one
 
-	// For RecordBegin and RecordGroup: the log's first index, which need not have an entry yet, and the term of the
-	// entry before it, which is 0 only if there is none.
+	// For RecordFirstIndex and RecordGroup: the log's first index, which need not have an entry yet, and the term of
+	// the entry before it, which is 0 only if there is none.
 	First    raft.Index
 	BaseTerm raft.Term
 	Last     raft.Index // of RecordGroup: the log's last entry; First-1 if it is empty
-	Reset    bool       // of RecordBegin: also discard the entries from First on, because a snapshot replaced the log
+	Reset    bool       // of RecordFirstIndex: a snapshot replaced the log, so also discard the entries from First on
 }
 
 // AppendEntriesRecord appends an encoded RecordEntries to b. es must not be empty.
@@ -69,18 +69,18 @@ func AppendStateRecord(b []byte, g raft.GroupID, s raft.HardState) []byte {
 	return binary.AppendUvarint(b, uint64(s.VotedFor))
 }
 
-const beginReset = 1 // the only flag of a RecordBegin
+const flagReset = 1 // the only flag of a RecordFirstIndex
 
-// AppendBeginRecord appends an encoded RecordBegin to b.
+// AppendFirstIndexRecord appends an encoded RecordFirstIndex to b.
 //
 //	kind u8 = 4 | uvarint group | uvarint first | uvarint base term | flags u8: 1 reset
-func AppendBeginRecord(b []byte, g raft.GroupID, first raft.Index, base raft.Term, reset bool) []byte {
-	b = append(b, byte(RecordBegin))
+func AppendFirstIndexRecord(b []byte, g raft.GroupID, first raft.Index, base raft.Term, reset bool) []byte {
+	b = append(b, byte(RecordFirstIndex))
 	b = binary.AppendUvarint(b, uint64(g))
 	b = binary.AppendUvarint(b, uint64(first))
 	b = binary.AppendUvarint(b, uint64(base))
 	if reset {
-		return append(b, beginReset)
+		return append(b, flagReset)
 	}
 	return append(b, 0)
 }
@@ -144,8 +144,8 @@ func recordDecoder(k RecordKind) func(b []byte, r *Record) (rest []byte, err err
 		return decodeRecordEntries
 	case RecordState:
 		return decodeHardState
-	case RecordBegin:
-		return decodeBegin
+	case RecordFirstIndex:
+		return decodeFirstIndex
 	case RecordGroup:
 		return decodeGroup
 	case RecordRemoved:
@@ -191,15 +191,15 @@ func decodeBase(b []byte, r *Record) (rest []byte, err error) {
 	return b, nil
 }
 
-func decodeBegin(b []byte, r *Record) (rest []byte, err error) {
+func decodeFirstIndex(b []byte, r *Record) (rest []byte, err error) {
 	b, err = decodeBase(b, r)
 	if err != nil {
 		return nil, err
 	}
-	if len(b) == 0 || b[0] > beginReset {
+	if len(b) == 0 || b[0] > flagReset {
 		return nil, fmt.Errorf("%w: missing or unknown flags in a first-index record", ErrMalformed)
 	}
-	r.Reset = b[0] == beginReset
+	r.Reset = b[0] == flagReset
 	return b[1:], nil
 }
 

@@ -17,8 +17,8 @@ func appendRecord(b []byte, r Record) []byte {
 	switch r.Kind {
 	case RecordState:
 		return AppendStateRecord(b, r.Group, r.HardState)
-	case RecordBegin:
-		return AppendBeginRecord(b, r.Group, r.First, r.BaseTerm, r.Reset)
+	case RecordFirstIndex:
+		return AppendFirstIndexRecord(b, r.Group, r.First, r.BaseTerm, r.Reset)
 	case RecordGroup:
 		return AppendGroupRecord(b, &r)
 	case RecordMoved:
@@ -51,11 +51,11 @@ var records = []struct {
 		Kind: RecordEntries, Group: 3,
 		Entries: []raft.Entry{{Term: math.MaxUint64, Index: math.MaxUint64, Data: []byte{0}}},
 	}},
-	{"begin first", Record{Kind: RecordBegin, Group: 1, First: 1}},
-	{"begin behind a prefix", Record{Kind: RecordBegin, Group: 2, First: 129, BaseTerm: 7}},
-	{"begin behind a snapshot", Record{Kind: RecordBegin, Group: 300, First: 1000, BaseTerm: 6, Reset: true}},
+	{"begin first", Record{Kind: RecordFirstIndex, Group: 1, First: 1}},
+	{"begin behind a prefix", Record{Kind: RecordFirstIndex, Group: 2, First: 129, BaseTerm: 7}},
+	{"begin behind a snapshot", Record{Kind: RecordFirstIndex, Group: 300, First: 1000, BaseTerm: 6, Reset: true}},
 	{"begin largest", Record{
-		Kind: RecordBegin, Group: math.MaxUint64, First: math.MaxUint64, BaseTerm: math.MaxUint64, Reset: true,
+		Kind: RecordFirstIndex, Group: math.MaxUint64, First: math.MaxUint64, BaseTerm: math.MaxUint64, Reset: true,
 	}},
 	{"group empty", Record{Kind: RecordGroup, Group: 1, HardState: raft.HardState{CurrentTerm: 1}, First: 1}},
 	{"group compacted", Record{

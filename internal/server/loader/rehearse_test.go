@@ -212,7 +212,7 @@ func listenAsPeer(t *testing.T) (address string) {
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			(&transport.TLS{Accept: files.Accept()}).Greet(conn)
+			(&transport.TLS{Accept: files.Accept()}).ServerHandshake(conn)
 			conn.Close()
 		}
 	}()

@@ -47,7 +47,7 @@ func restoreOf(t *testing.T, incarnation uint64, table string) map[string]string
 	disk := memfs.New()
 	putMember(t, disk, "new", incarnation, restoredSnapshot, "store/store-1/"+table)
 	id := datadir.Identity{ClusterID: 1, Member: 1, Incarnation: incarnation}
-	check(t, datadir.Manifest{Identity: id, Former: []uint64{9}}.Write(disk, "new"),
+	check(t, datadir.Manifest{Identity: id, PreviousIDs: []uint64{9}}.Write(disk, "new"),
 		datadir.ListRestoredFiles(disk, "new"))
 	return filesBelow(t, disk, "new")
 }
@@ -73,7 +73,7 @@ func runMember(t *testing.T, disk vfs.FS, incarnation uint64) {
 	putMember(t, disk, memberPath, incarnation, "snapshots/monday.db")
 	_, err := datadir.NextEpoch(disk, memberPath, 1)
 	id := datadir.Identity{ClusterID: 1, Member: 1, Incarnation: incarnation}
-	check(t, err, datadir.History{}.Write(disk, memberPath, id), datadir.BlockEtcd(disk, memberPath))
+	check(t, err, datadir.RevertEvidence{}.Write(disk, memberPath, id), datadir.BlockEtcd(disk, memberPath))
 }
 
 func kindOf(t *testing.T, disk vfs.FS) datadir.Kind {

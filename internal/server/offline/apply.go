@@ -113,7 +113,7 @@ func (d *Dir) applyAgain(p *recovery.Plan, member recovery.ID) error {
 
 // build creates the new cluster's directory inside the old one, as a restore does.
 func (d *Dir) build(ctx context.Context, p *recovery.Plan, member recovery.ID, s *Salvaged, o ApplyOptions) error {
-	former, err := host.ReadFormer(readOnly, d.path)
+	former, err := host.ReadPreviousIDs(readOnly, d.path)
 	if err := errors.Join(err, osfile.RemoveAll(d.join(buildName))); err != nil {
 		return err
 	}

@@ -152,13 +152,14 @@ func (d *Dir) incarnation() (best uint64) {
 // snapshots opens the snapshots. Without an identity, it accepts those of any cluster.
 func (d *Dir) snapshots() (*snapshot.Store, error) {
 	id, err := host.ReadIdentity(readOnly, d.path)
-	previous, _ := host.ReadFormer(readOnly, d.path)
+	previous, _ := host.ReadPreviousIDs(readOnly, d.path)
 	if err != nil {
 		for _, name := range d.glob(d.snapshotDir() + "/snap-*") {
 			previous = append(previous, headerID(name))
 		}
 	}
-	return snapshot.Look(readOnly, d.join(d.snapshotDir()), snapshot.Options{ClusterID: id.ClusterID, Former: previous})
+	options := snapshot.Options{ClusterID: id.ClusterID, PreviousIDs: previous}
+	return snapshot.Look(readOnly, d.join(d.snapshotDir()), options)
 }
 
 func (d *Dir) snapshotDir() string {

@@ -55,7 +55,7 @@ func fixture(t *testing.T, onDisk bool) (string, map[string]kv.KeyValue) {
 	members := raft.Configuration{Members: []raft.Member{
 		{ID: 1, Suffrage: raft.Voter, Target: raft.Voter}, {ID: 2, Suffrage: raft.Voter, Target: raft.Voter},
 	}}
-	initial := host.Beginning{Group: serverGroup, ID: 1, ClusterID: 7, Members: members, Index: synced, Rand: r}
+	initial := host.BootstrapData{Group: serverGroup, ID: 1, ClusterID: 7, Members: members, Index: synced, Rand: r}
 	model, storeDir := replayer{Salvaged: &Salvaged{Store: kv.New()}}, filepath.Join(t.TempDir(), "store")
 	store := must(storeOn(disk.Open(disk.Options{Dir: storeDir, Deterministic: true, UnsafeNoFsync: true})))
 	for i := raft.Index(1); i <= synced; i++ {
@@ -75,7 +75,7 @@ func fixture(t *testing.T, onDisk bool) (string, map[string]kv.KeyValue) {
 		check(errors.Join(os.RemoveAll(filepath.Join(dir, "wal")), os.RemoveAll(filepath.Join(dir, "wal-summary"))))
 	} else {
 		initial.State = must(model.Store.Snapshot())
-		must(host.Begin(fsys, dir, initial))
+		must(host.Bootstrap(fsys, dir, initial))
 	}
 	o := (&Dir{path: dir}).walOptions()
 	o.SegmentBytes = 160 << 10

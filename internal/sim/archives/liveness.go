@@ -50,7 +50,7 @@ func (r *run) lag() string {
 	}
 	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && r.mayNeedPromotion() {
 		_, err := archiveIn(r.store.bucket).Promote(context.Background(), s.History, wallTime(r.w.Now))
-		r.w.Tell("an operator promotes history %s: %v", s.History, err)
+		r.w.Logf("an operator promotes history %s: %v", s.History, err)
 	}
 	for _, m := range check.Cluster(r.w) {
 		if s := processes.Of(m).Status(); s.Index != last || s.Error != "" {

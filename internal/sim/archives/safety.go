@@ -139,7 +139,7 @@ func (r *run) isFirstBackup(p position) bool {
 func (r *run) restoreUnderFaults(ctx context.Context) {
 	if r.w.Chaos {
 		i, err := r.restore(ctx, r.store.open(), r.drawTarget())
-		r.w.Tell("a restore under faults reaches entry %d: %v", i, err)
+		r.w.Logf("a restore under faults reaches entry %d: %v", i, err)
 	}
 }
 

@@ -93,7 +93,7 @@ func (s *store) intercept(ctx context.Context, r *fakestore.Request, serve func(
 	outcome, err := s.arrive(caller, r, serve)
 	s.trace(caller, r, outcome)
 	if r.Method == "PUT" && s.chance(s.crashes) {
-		caller.member.Tell("crashes after the upload of %s", r.Name)
+		caller.member.Logf("crashes after the upload of %s", r.Name)
 		caller.member.Die(cluster.Death{})
 	}
 	latency = loop.Between(s.rand, 0, s.latency)
@@ -162,7 +162,7 @@ func (s *store) put(r *fakestore.Request, serve func() error) error {
 	}
 	o := object{corrupt: s.chance(s.corruptPut), listedAt: s.w.Now}
 	if o.corrupt {
-		s.w.Tell("store: corrupts %s", r.Name)
+		s.w.Logf("store: corrupts %s", r.Name)
 		r.Data = corrupted(s.rand, r.Data)
 	} else if isSegment(r.Name) {
 		s.logged = max(s.logged, positionOf(r.Name).index)
@@ -209,11 +209,11 @@ func (s *store) trace(caller *job, r *fakestore.Request, outcome string) {
 	verb := strings.ToLower(r.Method)
 	switch {
 	case isTrial(r.Name):
-		caller.member.Tell("store: %s the trial object %s: %s", verb, r.Name, outcome)
+		caller.member.Logf("store: %s the trial object %s: %s", verb, r.Name, outcome)
 	case len(r.Names) > 1:
-		caller.member.Tell("store: %s %s and %d more: %s", verb, r.Name, len(r.Names)-1, outcome)
+		caller.member.Logf("store: %s %s and %d more: %s", verb, r.Name, len(r.Names)-1, outcome)
 	default:
-		caller.member.Tell("store: %s %s: %s", verb, r.Name, outcome)
+		caller.member.Logf("store: %s %s: %s", verb, r.Name, outcome)
 	}
 }
 
@@ -227,7 +227,7 @@ func (s *store) makeUnreadable() {
 	o := s.objects[name]
 	o.getErr = loop.Pick(s.rand, fakestore.ErrCold, fakestore.ErrCold, errInternal)
 	s.objects[name] = o
-	s.w.Tell("store: downloads of %s fail from now on: %v", name, o.getErr)
+	s.w.Logf("store: downloads of %s fail from now on: %v", name, o.getErr)
 }
 
 // corrupted returns a copy of data that is truncated, or has a flipped bit.

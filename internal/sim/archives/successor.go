@@ -60,7 +60,7 @@ func (r *run) playSuccessors() error {
 			return err
 		}
 	}
-	r.w.Tell("a new cluster uses the archive (forced: %v)", forced)
+	r.w.Logf("a new cluster uses the archive (forced: %v)", forced)
 	s, err := all.start(leader.ID, disk)
 	if err == nil && !forced {
 		err = s.checkUnrelated()
@@ -74,7 +74,7 @@ func (r *run) playSuccessors() error {
 			break
 		}
 		step = loop.Pick(r.rand, "restart", "revert", "clone", "clone")
-		r.w.Tell("the new cluster has a %s", step)
+		r.w.Logf("the new cluster has a %s", step)
 		s, err = s.runStep(step)
 	}
 	if err != nil {
@@ -177,7 +177,7 @@ func (s *successor) join() (err error) {
 	}
 	s.host.Connect(host.SendFunc(func(raft.NodeID, wire.Packet) {})) // it has no peers
 	o := s.options
-	o.Cluster, o.Member, o.Former = s.host.Identity().ClusterID, s.id, s.host.Former()
+	o.Cluster, o.Member, o.PreviousIDs = s.host.Identity().ClusterID, s.id, s.host.PreviousIDs()
 	o.Origin = datadir.ReadOrigin(s.disk, cluster.DataDir, o.Cluster)
 	o.Logger = slog.New(slog.DiscardHandler)
 	s.uploader = archive.NewUploader(archiveIn(s.store.bucket), s.group.ArchiveSource(s.await), t, o)

@@ -71,8 +71,8 @@ var checks = cluster.NewNote[Checker]()
 // CheckerOf returns the Checker of a run.
 func CheckerOf(w interface{ Notebook() *cluster.Notes }) *Checker { return checks.Of(w) }
 
-// BeginChecks creates a run's Checker.
-func BeginChecks(w *cluster.World) {
+// StartChecks creates a run's Checker.
+func StartChecks(w *cluster.World) {
 	*checks.Of(w) = Checker{
 		W:          w,
 		Leaders:    make(map[raft.Term]leadership),
@@ -147,7 +147,7 @@ func Sent(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 		c.checkAppend(m, &msg)
 	case raft.AppendEntriesReply:
 		c.checkTerm(m, msg.Term, "a reply to AppendEntries")
-		m.Disk.Told = max(m.Disk.Told, time.Duration(msg.Promise))
+		m.Disk.LeasePromised = max(m.Disk.LeasePromised, time.Duration(msg.Promise))
 		if msg.Success {
 			c.checkAcknowledged(m, &msg)
 		}
@@ -158,7 +158,7 @@ func Sent(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 	case raft.ForwardProposals:
 		c.W.Report.Forwards++
 	case raft.ForwardReply:
-		c.W.Report.ForwardRefusals++
+		c.W.Report.ForwardRejections++
 		c.checkTerm(m, msg.Term, "a rejection of forwarded proposals")
 	case raft.ReadIndexReply:
 		c.checkTerm(m, msg.Term, "a ReadIndex response")

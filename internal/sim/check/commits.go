@@ -129,7 +129,7 @@ func (c *Checker) describeTerms(i raft.Index) (s string) {
 // index. If the log does not contain the snapshot's last entry, later entries do not count: a restart would discard
 // them.
 func (c *Checker) stored(m *cluster.Member, i raft.Index) cluster.EntrySum {
-	return entryIn(cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable}, c, i)
+	return entryIn(cluster.DirContent{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable}, c, i)
 }
 
 // isReplica reports whether a leader may count a member as a replica of the entry with that term at i. A lost data
@@ -139,12 +139,12 @@ func (c *Checker) isReplica(m *cluster.Member, i raft.Index, term raft.Term) boo
 	if m.Shelf != nil && entryIn(m.Shelf.Has, c, i).Term == term {
 		return true
 	}
-	had := func(f cluster.Folder) bool { return entryIn(f, c, i).Term == term }
-	return c.stored(m, i).Term == term || m.Wiped && had(m.Had) || slices.ContainsFunc(m.Disk.Former, had)
+	had := func(f cluster.DirContent) bool { return entryIn(f, c, i).Term == term }
+	return c.stored(m, i).Term == term || m.Wiped && had(m.Had) || slices.ContainsFunc(m.Disk.Lost, had)
 }
 
 // entryIn returns the entry at i that counts as durable in a data directory: see stored.
-func entryIn(f cluster.Folder, c *Checker, i raft.Index) cluster.EntrySum {
+func entryIn(f cluster.DirContent, c *Checker, i raft.Index) cluster.EntrySum {
 	switch {
 	case i == 0 || i > f.Snapshot.Index && f.Log.At(f.Snapshot.Index).Term != f.Snapshot.Term:
 		return cluster.EntrySum{}

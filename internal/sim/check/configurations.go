@@ -18,10 +18,10 @@ type configurations struct {
 	led     map[raft.NodeID]entryID // the last configuration that each member adopted in a term that it led
 	own     map[raft.NodeID]entryID // the last one that each member adopted, with its current term at the time
 
-	started map[uint64]bool          // changes with at least one committed configuration
-	done    map[uint64][]raft.Member // completed changes, and the resulting members
-	Refused map[uint64]bool          // changes that were reported to an operator as rejected
-	Bases   map[uint64]uint64        // the preceding change, as the operator knew it when requesting this one
+	started  map[uint64]bool          // changes with at least one committed configuration
+	done     map[uint64][]raft.Member // completed changes, and the resulting members
+	Rejected map[uint64]bool          // changes that were reported to an operator as rejected
+	Bases    map[uint64]uint64        // the preceding change, as the operator knew it when requesting this one
 
 	lastChange    uint64 // the last committed change
 	lastCommitted raft.Configuration
@@ -33,7 +33,7 @@ func newConfigurations(first raft.Configuration) configurations {
 		first: first, lastCommitted: first, at: make(map[entryID]raft.Configuration),
 		led: make(map[raft.NodeID]entryID), own: make(map[raft.NodeID]entryID),
 		started: make(map[uint64]bool), done: make(map[uint64][]raft.Member),
-		Refused: make(map[uint64]bool), Bases: make(map[uint64]uint64),
+		Rejected: make(map[uint64]bool), Bases: make(map[uint64]uint64),
 	}
 }
 
@@ -223,14 +223,14 @@ func (c *Checker) committedChange(cfg raft.Configuration) {
 	}
 }
 
-// RefusedChange records that a membership change was reported to its operator as rejected.
-func (c *Checker) RefusedChange(id uint64) {
-	c.Configurations.Refused[id] = true
+// RejectedChange records that a membership change was reported to its operator as rejected.
+func (c *Checker) RejectedChange(id uint64) {
+	c.Configurations.Rejected[id] = true
 	c.checkRejected(id)
 }
 
 func (c *Checker) checkRejected(change uint64) {
-	if c.Configurations.Refused[change] && c.Configurations.started[change] {
+	if c.Configurations.Rejected[change] && c.Configurations.started[change] {
 		c.W.Fail("Members", "change %x was reported as rejected, but is committed", change)
 	}
 }

@@ -24,7 +24,7 @@ type progress struct {
 	LastChunk   bool       // the last chunk of a snapshot has arrived
 	HoldsLast   bool       // a scene delays that chunk
 	loadedFor   uint64     // the shard step that receives entries that were loaded to be applied
-	HandsOver   bool       // it is transferring leadership
+	Transfers   bool       // it is transferring leadership
 	configIndex raft.Index // the index of its configuration
 
 	local raft.Index // the index that this incarnation's last local read reflected
@@ -60,7 +60,7 @@ func (c *Checker) coverEvent(m *cluster.Member, e raft.Event) {
 		}
 	case raft.EventFollower:
 		w.ReachIf(record.NeverCommitted, Progresses.Of(m).LedFrom > m.Commit)
-		Progresses.Of(m).LedFrom, Progresses.Of(m).HandsOver, Progresses.Of(m).Receives = 0, false, false
+		Progresses.Of(m).LedFrom, Progresses.Of(m).Transfers, Progresses.Of(m).Receives = 0, false, false
 	case raft.EventVoted:
 		w.ReachIf(record.VotesAgain, m.Recycled && m.Shelf == nil)
 	case raft.EventTruncated:
@@ -72,14 +72,14 @@ func (c *Checker) coverEvent(m *cluster.Member, e raft.Event) {
 		w.ReachIf(record.ConfigurationBack, e.Index < Progresses.Of(m).configIndex)
 		Progresses.Of(m).configIndex = e.Index
 	case raft.EventTransfer:
-		Progresses.Of(m).HandsOver = true
+		Progresses.Of(m).Transfers = true
 		if m.Group != nil {
 			s := m.Group.Status()
 			i := slices.IndexFunc(s.Peers, func(p raft.PeerStatus) bool { return p.ID == e.Node })
 			w.ReachIf(record.TransferToLaggard, i >= 0 && s.Peers[i].MatchIndex < s.LastIndex)
 		}
 	case raft.EventTransferEnded:
-		Progresses.Of(m).HandsOver = false
+		Progresses.Of(m).Transfers = false
 	case raft.EventStalled:
 		w.ReachIf(record.LeaderStalls, m.Group != nil && m.Group.Status().Role == raft.Leader)
 	}

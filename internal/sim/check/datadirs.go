@@ -71,8 +71,8 @@ func parseSnapshot(name string) (i raft.Index, suffix string, ok bool) {
 	return i, path.Ext(name), true
 }
 
-// CheckFolders checks the data directories of all healthy, idle members.
-func CheckFolders(w *cluster.World) {
+// CheckDataDirs checks the data directories of all healthy, idle members.
+func CheckDataDirs(w *cluster.World) {
 	for _, m := range Cluster(w) {
 		if w.Failure == nil && isHealthy(m) && isIdle(m) {
 			checkLogDir(m)

@@ -22,7 +22,7 @@ func CheckLinearizable(history []record.Operation) error {
 	keys := make(map[int]map[uint64]*zone)
 	for i := range history {
 		op := &history[i]
-		if op.Outcome == record.OutcomeRefused {
+		if op.Outcome == record.OutcomeRejected {
 			continue
 		}
 		if keys[op.Key] == nil {

@@ -139,8 +139,8 @@ func (c *Checker) Saved(m *cluster.Member, batch []wal.Save) {
 			c.observeEntry(m, e, previous)
 		}
 		Add(g, c, batch[i:i+1])
-		if !c.LacksFormer(m) { // a leader may truncate the log again
-			m.Disk.Outgrown = len(m.Disk.Former)
+		if !c.IsBehindLostLog(m) { // a leader may truncate the log again
+			m.Disk.Outgrown = len(m.Disk.Lost)
 		}
 	}
 }

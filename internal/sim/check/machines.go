@@ -65,7 +65,7 @@ func (c *Checker) Wrote(op *record.Call) {
 		if !ok || at != op.Index {
 			c.W.Fail("Outcome", "%v is reported at entry %d, but is at %d", op, op.Index, at)
 		}
-	case record.OutcomeRefused:
+	case record.OutcomeRejected:
 		c.rejected[op.Value] = true
 		if ok {
 			c.W.Fail("Outcome", "%v is rejected, but took effect at entry %d", op, at)
@@ -143,7 +143,7 @@ func Restored(r *cluster.Register) {
 	c.W.Report.Restores++
 	Progresses.Of(r.M).Restores = 0
 	c.W.Record(record.TraceLine{Kind: record.TraceRest, Node: r.M.ID, Index: r.Applied})
-	r.M.Tell("continues from a snapshot, after command %d", r.Applied)
+	r.M.Logf("continues from a snapshot, after command %d", r.Applied)
 	c.checkState(r.M, "the restored state machine of", r.Applied, r.Applied, r.State)
 }
 
@@ -156,7 +156,7 @@ func Resumed(j *cluster.Journal) {
 	c.W.ReachIf(record.KeptBehind, j.Last < at)
 	coverJournal(m, j.Last, at)
 	c.W.ReachIf(record.KeptBeyond, j.Last > at)
-	m.Tell("has kept the state of command %d", j.Last)
+	m.Logf("has kept the state of command %d", j.Last)
 	if j.Last > c.CommittedTo() || j.Last > 0 && c.Committed[j.Last-1].term != j.Term {
 		c.W.Fail("Recovery", "n%d recovered the state after entry %d of term %d, which is not committed",
 			m.ID, j.Last, j.Term)

@@ -72,8 +72,8 @@ func (c *Checker) HasFirstEntry(m *cluster.Member) bool {
 	return c.CommittedTo() > 0 && c.stored(m, 1).Term == c.CommittedEntry(1).Term
 }
 
-// KnowsFolder reports whether o's log records a data directory incarnation for m, and no truncation can undo that.
-func (c *Checker) KnowsFolder(o, m *cluster.Member) bool {
+// KnowsIncarnation reports whether o's log records a data directory incarnation for m, and no truncation can undo that.
+func (c *Checker) KnowsIncarnation(o, m *cluster.Member) bool {
 	cfg := c.lastConfigurationOf(&o.Disk.Durable)
 	is, _ := cfg.Member(m.ID)
 	committed, _ := c.CommittedOnDisk(o).Member(m.ID)

@@ -69,7 +69,7 @@ func (f *reference) observe(e *raft.Entry) {
 				entry.tag.Session = raft.Index(le.Uint64(fields[20:]))
 			}
 			entry.limits = host.SessionLimits{
-				SessionsMax: le.Uint32(fields), OpenMax: le.Uint32(fields[4:]), AnswersMax: le.Uint32(fields[8:]),
+				SessionsMax: le.Uint32(fields), OpenMax: le.Uint32(fields[4:]), ResponsesMax: le.Uint32(fields[8:]),
 			}
 		case entryCommand:
 			entry.tag = host.SessionCommand{
@@ -117,7 +117,7 @@ func (f *reference) register(id raft.Index, l host.SessionLimits) {
 		return
 	}
 	f.limits = l
-	for len(f.sessions) > 0 && (len(f.sessions) >= int(l.SessionsMax) || f.responses > int(l.AnswersMax)) {
+	for len(f.sessions) > 0 && (len(f.sessions) >= int(l.SessionsMax) || f.responses > int(l.ResponsesMax)) {
 		f.evictOldest()
 	}
 	f.sessions = append(f.sessions, openSession{id: id})
@@ -144,7 +144,7 @@ func (f *reference) admit(c host.SessionCommand) skipReason {
 		return "its serial number is too far ahead"
 	}
 	used.serial = append(used.serial, c.Serial)
-	for f.responses++; f.responses > int(f.limits.AnswersMax) && len(f.sessions) > 1; {
+	for f.responses++; f.responses > int(f.limits.ResponsesMax) && len(f.sessions) > 1; {
 		f.evictOldest()
 	}
 	return ""

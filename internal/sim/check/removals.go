@@ -34,7 +34,7 @@ func Removes(m *cluster.Member) {
 	d.Saving, d.Kept.Stale = nil, true
 	newest := c.SnapshotOf(m)
 	recoverImage(&d.Durable, c, newest)
-	d.Former = append(d.Former, cluster.Folder{Snapshot: newest, Log: d.Durable.Clone()})
+	d.Lost = append(d.Lost, cluster.DirContent{Snapshot: newest, Log: d.Durable.Clone()})
 	d.Removing, d.Promised = true, d.Durable.HardState
 }
 
@@ -62,23 +62,23 @@ func (c *Checker) forgetInstalled(m *cluster.Member) {
 func (c *Checker) recordRejoin(m *cluster.Member) {
 	if d := &m.Disk; d.Removing {
 		d.Removing, d.Kept.Stale, d.Kept.Newest = false, true, snapshot.Meta{}
-		c.W.ReachIf(record.LacksFormerLog, c.LacksFormer(m))
+		c.W.ReachIf(record.BehindLostLog, c.IsBehindLostLog(m))
 	}
 }
 
-// LacksFormer reports whether a member's log is behind one that it lost to a group removal or to corruption.
-func (c *Checker) LacksFormer(m *cluster.Member) bool {
+// IsBehindLostLog reports whether a member's log is behind one that it lost to a group removal or to corruption.
+func (c *Checker) IsBehindLostLog(m *cluster.Member) bool {
 	_, lacks := c.lostLog(m)
 	return lacks
 }
 
 // lostLog returns the first lost log that the member's current log is behind.
-func (c *Checker) lostLog(m *cluster.Member) (f cluster.Folder, behind bool) {
-	if len(m.Disk.Former) == m.Disk.Outgrown {
+func (c *Checker) lostLog(m *cluster.Member) (f cluster.DirContent, behind bool) {
+	if len(m.Disk.Lost) == m.Disk.Outgrown {
 		return f, false
 	}
-	term, last := c.endOf(cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable})
-	for _, f := range m.Disk.Former[m.Disk.Outgrown:] {
+	term, last := c.endOf(cluster.DirContent{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable})
+	for _, f := range m.Disk.Lost[m.Disk.Outgrown:] {
 		if t, i := c.endOf(f); t > term || t == term && i > last {
 			return f, true
 		}
@@ -87,7 +87,7 @@ func (c *Checker) lostLog(m *cluster.Member) (f cluster.Folder, behind bool) {
 }
 
 // endOf returns the term and index of the last entry in a data directory.
-func (c *Checker) endOf(f cluster.Folder) (raft.Term, raft.Index) {
+func (c *Checker) endOf(f cluster.DirContent) (raft.Term, raft.Index) {
 	last := max(f.Log.Last(), f.Snapshot.Index)
 	if entryIn(f, c, last).Term == 0 { // the snapshot replaces the log
 		last = f.Snapshot.Index

@@ -80,9 +80,9 @@ func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
 	d.Kept.Stale, d.Kept.Newest = true, snapshot.Meta{}
 	replaced := has.First > 1 && had.At(has.First-1).Term != has.Base // by a snapshot that it had received
 	if lastOf(has).before(lastOf(&had)) && !replaced {
-		d.Former = append(d.Former, cluster.Folder{Log: had})
+		d.Lost = append(d.Lost, cluster.DirContent{Log: had})
 	}
-	if c.LacksFormer(m) && s.Repair == nil {
+	if c.IsBehindLostLog(m) && s.Repair == nil {
 		c.W.Fail("Rot", "n%d starts with %v and has lost entries, but reports no repair", m.ID, has)
 	}
 	c.forgetInstalled(m)
@@ -111,7 +111,7 @@ func (c *Checker) isLeadersLog(g *cluster.Image) bool {
 // checkLostLog checks that a member does not vote for a log that is behind one that it has lost.
 func (c *Checker) checkLostLog(m *cluster.Member, term raft.Term, candidate raft.NodeID) {
 	is := c.campaigns[ballot{member: candidate, term: term}]
-	for _, f := range m.Disk.Former[m.Disk.Outgrown:] {
+	for _, f := range m.Disk.Lost[m.Disk.Outgrown:] {
 		if t, i := c.endOf(f); is.before(entryID{i, t}) {
 			c.W.Fail("Leader Completeness", "n%d had entry %d of term %d, and votes in term %d for n%d, whose log "+
 				"ends with entry %d of term %d", m.ID, i, t, term, candidate, is.index, is.term)
@@ -123,7 +123,7 @@ func (c *Checker) checkLostLog(m *cluster.Member, term raft.Term, candidate raft
 func checkHealed(m *cluster.Member) {
 	if d := &m.Disk; d.Rotten {
 		if scrubWaits.Of(m).steps--; Unhealed(m) == nil {
-			m.Tell("has healed")
+			m.Logf("has healed")
 			d.Rotten, d.RottenLog, d.Kept.Stale = false, false, true
 			CheckerOf(m.W).Audit(m)
 		}
@@ -141,7 +141,7 @@ func Unhealed(m *cluster.Member) error {
 	if u := scrubWaits.Of(m); u.steps > 0 || m.W.Now < u.until {
 		return errors.New("its scrubber has not read all files yet")
 	}
-	if CheckerOf(m.W).LacksFormer(m) {
+	if CheckerOf(m.W).IsBehindLostLog(m) {
 		return errors.New("it is missing entries, but reports no repair")
 	}
 	return verifyFiles(m, m.Disk.FS.CrashClone(memfs.CrashConfig{}))

@@ -48,7 +48,7 @@ func KeepsResponses(m *cluster.Member) {
 // RecoveredResponses forgets the responses that a starting process need not have.
 func RecoveredResponses(m *cluster.Member) {
 	c, h := CheckerOf(m.W), held.Of(m)
-	isIntact := h.disk == m.Disk.FS && !m.Disk.MayReport && !cluster.HadRot(m) && len(m.Disk.Former) == 0
+	isIntact := h.disk == m.Disk.FS && !m.Disk.MayReport && !cluster.HadRot(m) && len(m.Disk.Lost) == 0
 	maps.DeleteFunc(h.since, func(value uint64, _ time.Duration) bool {
 		return !isIntact || c.written[value] > m.Machine.Applied
 	})
@@ -58,7 +58,7 @@ func RecoveredResponses(m *cluster.Member) {
 // ResponseLost checks the error with which a member reports that the response to a session command is lost.
 func (c *Checker) ResponseLost(m *cluster.Member, value, serial uint64, err error) {
 	c.TooMuch(value)
-	if c.W.Knobs.Sessions.AnswerBytesMax > 0 || !c.IsRemembered(c.sessionOf[value], serial) || m.Group == nil {
+	if c.W.Knobs.Sessions.ResponseBytesMax > 0 || !c.IsRemembered(c.sessionOf[value], serial) || m.Group == nil {
 		return
 	}
 	if _, has := held.Of(m).since[value]; has {

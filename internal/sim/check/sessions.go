@@ -35,8 +35,8 @@ func (c *Checker) Replied(value uint64, response []byte) {
 	}
 }
 
-// Answered checks the response that a client receives.
-func (c *Checker) Answered(op *record.Call, tries int, response []byte, kept bool) {
+// Responded checks the response that a client receives.
+func (c *Checker) Responded(op *record.Call, tries int, response []byte, kept bool) {
 	want, ok := c.responses[op.Value]
 	at := c.written[op.Value]
 	if !ok || at != op.Index || !bytes.Equal(response, want) || kept != (want != nil) {
@@ -53,8 +53,8 @@ func (c *Checker) TooMuch(value uint64) {
 	}
 }
 
-// Refuse records that the write of a value was reported to its client as rejected.
-func (c *Checker) Refuse(value uint64) {
+// Reject records that the write of a value was reported to its client as rejected.
+func (c *Checker) Reject(value uint64) {
 	c.rejected[value] = true
 	if at, ok := c.written[value]; ok {
 		c.W.Fail("Outcome", "the write of %d is rejected, but took effect at entry %d", record.WriteOf(value), at)
@@ -98,5 +98,5 @@ func (c *Checker) losesReplies() bool {
 // repliesMayDiffer reports whether members may have lost different responses, to restarts or to the size limit. What
 // the limit evicts depends on how commands were batched.
 func (c *Checker) repliesMayDiffer() bool {
-	return c.W.Knobs.Sessions.AnswerBytesMax > 0 || c.losesReplies()
+	return c.W.Knobs.Sessions.ResponseBytesMax > 0 || c.losesReplies()
 }

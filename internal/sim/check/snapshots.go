@@ -32,7 +32,7 @@ func (c *Checker) SnapshotOf(m *cluster.Member) snapshot.Meta {
 				m.ID, k.Newest.Index, newest.Index)
 		}
 		if newest.Index > k.Newest.Index {
-			m.Tell("has a durable snapshot at %d", newest.Index)
+			m.Logf("has a durable snapshot at %d", newest.Index)
 		}
 		k.Newest = newest
 	}
@@ -227,7 +227,7 @@ func (c *Checker) checkChunk(m *cluster.Member, to raft.NodeID, msg *raft.Instal
 	// These members may send a temporary outgoing snapshot, which does not survive a crash. If it replaces a compressed
 	// one that was rejected, its size differs too.
 	compresses := c.W.Knobs.Compaction.Compress
-	temporary := m.Machine.IsSoleKeeper() || compresses
+	temporary := m.Machine.HasKeepsAlone() || compresses
 	if s.Index < at.index && !temporary || c.CommittedEntry(at.index).Term != at.term {
 		c.W.Fail("Snapshot Durable", "n%d sends a snapshot at %d (t%d), but its newest durable one is at %d",
 			m.ID, at.index, at.term, s.Index)

@@ -78,7 +78,7 @@ func (c *Checker) vote(m *cluster.Member, term raft.Term, candidate raft.NodeID,
 	c.checkVoterIsMember(m, term, how)
 	c.checkLostLog(m, term, candidate)
 	c.checkVote(m, term, candidate, how)
-	c.W.ReachIf(record.VotesWithoutLog, c.LacksFormer(m))
+	c.W.ReachIf(record.VotesWithoutLog, c.IsBehindLostLog(m))
 }
 
 // checkVote checks that a vote is durable before its member sends anything that depends on it.
@@ -140,7 +140,7 @@ func (c *Checker) checkVoterIsMember(m *cluster.Member, term raft.Term, how stri
 //
 // A member whose host has removed the group uses its old log until the new one has caught up.
 func (c *Checker) findMembership(m *cluster.Member) (at raft.Index, cfg raft.Configuration, ok bool) {
-	has := cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable}
+	has := cluster.DirContent{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable}
 	if f, behind := c.lostLog(m); behind {
 		has = f
 	}
@@ -201,5 +201,5 @@ func (c *Checker) checkLeaderIncarnation(m *cluster.Member, of raft.Vouch) {
 		c.W.Fail("Vouch", "n%d confirms leader n%d with data directory %x as of entry %d, but entry %d has %v",
 			m.ID, of.ID, of.Incarnation, of.Index, at, cfg)
 	}
-	c.W.Reach(record.LeaderVouchedFor)
+	c.W.Reach(record.LeaderConfirmed)
 }

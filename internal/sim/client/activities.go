@@ -33,7 +33,7 @@ func Doing(m *cluster.Member) (set uint32) {
 	add(record.DoesCompaction, !m.Host.Idle(host.PartSnapshotter) || m.Part == host.PartSnapshotter)
 	add(record.DoesCatchUp, s.Configuration.Pending() && !s.Configuration.Joint())
 	add(record.DoesJoint, s.Configuration.Joint())
-	add(record.DoesTransfer, leads && (progress.HandsOver || len(operator.Requests.Of(m).Handovers) > 0))
+	add(record.DoesTransfer, leads && (progress.Transfers || len(operator.Requests.Of(m).TransferRequests) > 0))
 	add(record.DoesSave, len(m.Disk.Saving) > 0)
 	add(record.DoesStart, m.Incarnation > 1 && m.W.Now-m.Started < m.W.Knobs.ElectionTimeout()/2)
 	for _, op := range Calls.Of(m).Waits {

@@ -21,12 +21,12 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// BeginWithBackup bootstraps a separate cluster from the operator's backup, if there is one.
+// StartWithBackup bootstraps a separate cluster from the operator's backup, if there is one.
 //
 // One or three servers bootstrap from the backup despite crashes, and one more joins them. All must have the run's
 // state at the backup's index. Then clients retry session commands, and those in the backup must not be applied again.
 // The run itself is unaffected.
-func BeginWithBackup(w *cluster.World) {
+func StartWithBackup(w *cluster.World) {
 	b := operator.Backups.Of(w)
 	if b.Bytes == nil {
 		return
@@ -118,7 +118,7 @@ func (n *restoredCluster) run() error {
 
 // restore creates the server's data directory from the backup.
 func (s *server) restore() error {
-	_, _, err := host.Restore(s.fs, cluster.DataDir, host.Beginning{
+	_, _, err := host.Restore(s.fs, cluster.DataDir, host.BootstrapData{
 		Group: cluster.Group, ID: s.id, ClusterID: cluster.ClusterID, Members: s.cluster.initial,
 		Rand: rand.New(rand.NewPCG(s.cluster.rand.Uint64(), 0)),
 	}, bytes.NewReader(s.cluster.backup))

@@ -34,8 +34,8 @@ var allClients = cluster.NewNote[Clients]()
 // ClientsOf returns a run's clients.
 func ClientsOf(w interface{ Notebook() *cluster.Notes }) *Clients { return allClients.Of(w) }
 
-// BeginClients creates a run's clients.
-func BeginClients(w *cluster.World) { *allClients.Of(w) = Clients{W: w, turns: make(map[int]int)} }
+// StartClients creates a run's clients.
+func StartClients(w *cluster.World) { *allClients.Of(w) = Clients{W: w, turns: make(map[int]int)} }
 
 // Start starts the clients.
 func (c *Clients) Start() {
@@ -76,7 +76,7 @@ func (c *Clients) act(client int, d plan.Decision) {
 		return
 	}
 	for range w.Rand.IntN(w.Knobs.BurstMax) {
-		c.Begin(c.Write(client, m, w.Rand.IntN(w.Knobs.Keys)))
+		c.Register(c.Write(client, m, w.Rand.IntN(w.Knobs.Keys)))
 	}
 	c.next(c.Write(client, m, key))
 }
@@ -84,13 +84,13 @@ func (c *Clients) act(client int, d plan.Decision) {
 // next starts an operation, and schedules its client's next turn when it completes.
 func (c *Clients) next(op *Operation) {
 	op.Done = func(op *Operation) {
-		if op.Outcome == record.OutcomeRefused { // back off: an immediate retry would be rejected again
+		if op.Outcome == record.OutcomeRejected { // back off: an immediate retry would be rejected again
 			c.W.After(200*time.Millisecond, func() { c.think(op.Client) })
 		} else {
 			c.think(op.Client)
 		}
 	}
-	c.Begin(op)
+	c.Register(op)
 }
 
 // Choose picks the member to call. It favors members that claim to be leader, because one of them may be deposed.
@@ -130,8 +130,8 @@ type Operation struct {
 	shardSteps  uint64           // its member's shard step count when it started
 
 	// For a session command.
-	Command *Command // the command of which this is an attempt
-	Answer  []byte   // the state machine's response to this attempt
+	Command  *Command // the command of which this is an attempt
+	Response []byte   // the state machine's response to this attempt
 }
 
 // pendingCalls holds the operations in flight on a member's process.
@@ -170,7 +170,7 @@ func (c *Clients) WriteInOrder(
 	if c.W.Knobs.Fenced && client >= 0 && c.W.Chaos && op.Value%2 == 0 {
 		op.Proposal.LeaderTerm = max(m.Group.Status().Term, 2) - raft.Term(op.Value/2%2)
 	}
-	c.W.TellCall(&op.Call, false)
+	c.W.LogCall(&op.Call, false)
 	if err := propose(m.Group, o, op.Proposal); err != nil {
 		c.EndWrite(op, 0, err)
 	}
@@ -193,8 +193,8 @@ func (c *Clients) drawSuffix() (b []byte) {
 	return b
 }
 
-// Begin registers an operation as pending, and sets its timeout.
-func (c *Clients) Begin(op *Operation) {
+// Register registers an operation as pending, and sets its timeout.
+func (c *Clients) Register(op *Operation) {
 	c.W.RecordCall(&op.Call, false)
 	if op.Ended {
 		c.finished(op)
@@ -303,7 +303,7 @@ func (c *Clients) EndWrite(op *Operation, i raft.Index, err error) {
 	case err == nil || errors.Is(err, host.ErrResultUnavailable):
 		op.Outcome, op.Index = record.OutcomeApplied, i
 	case errors.Is(err, host.ErrNotCommitted):
-		op.Outcome = record.OutcomeRefused
+		op.Outcome = record.OutcomeRejected
 	case !errors.Is(err, host.ErrUnknownOutcome):
 		c.W.Fail("Outcome", "n%d fails a proposal with an error that states no outcome: %v", op.M.ID, err)
 	}
@@ -314,7 +314,7 @@ func (c *Clients) EndWrite(op *Operation, i raft.Index, err error) {
 		check.CheckerOf(c.W).Shown(op.M, i)
 		c.checkFence(op)
 	}
-	c.W.TellCall(&op.Call, true)
+	c.W.LogCall(&op.Call, true)
 	if !op.Control && op.Command == nil {
 		check.CheckerOf(c.W).Wrote(&op.Call)
 	}
@@ -346,9 +346,9 @@ func (c *Clients) finished(op *Operation) {
 	}
 	switch {
 	case !op.Write && op.Outcome != record.OutcomeApplied:
-		w.Report.ReadsUnanswered++
-	case op.Write && op.Outcome == record.OutcomeRefused:
-		w.Report.Refused++
+		w.Report.ReadsUnserved++
+	case op.Write && op.Outcome == record.OutcomeRejected:
+		w.Report.Rejected++
 	case op.Write && op.Outcome == record.OutcomeUnknown:
 		w.Report.Unknown++
 	}

@@ -22,7 +22,7 @@ func (c *Clients) Extra(f func()) {
 
 // Ask reads a random register on m.
 func (c *Clients) Ask(m *cluster.Member, a check.Ask) {
-	c.Begin(c.Read(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys), a))
+	c.Register(c.Read(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys), a))
 }
 
 // AskLater calls Ask after a delay, if m's current process is still running then.
@@ -71,9 +71,9 @@ func (c *Clients) callStaleFollower() {
 
 func (c *Clients) call(m *cluster.Member) {
 	if key := c.W.Rand.IntN(c.W.Knobs.Keys); c.W.Chance(400) {
-		c.Begin(c.Read(-1, m, key, c.DrawAsk()))
+		c.Register(c.Read(-1, m, key, c.DrawAsk()))
 	} else {
-		c.Begin(c.Write(-1, m, key))
+		c.Register(c.Write(-1, m, key))
 	}
 }
 
@@ -92,10 +92,10 @@ func (c *Clients) readStaleLeader(m *cluster.Member) {
 	for range 8 {
 		c.W.After(loop.Between(c.W.Rand, 0, c.W.Knobs.ElectionTimeout()/4), func() {
 			if m.Up && m.Incarnation == incarnation && !c.Stopped && m.Group.Status().Role == raft.Leader {
-				c.Begin(c.Read(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys), c.DrawAsk()))
+				c.Register(c.Read(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys), c.DrawAsk()))
 			}
 			if o := c.Choose(); o != m && o.Up && !c.Stopped {
-				c.Begin(c.Write(-1, o, c.W.Rand.IntN(c.W.Knobs.Keys)))
+				c.Register(c.Write(-1, o, c.W.Rand.IntN(c.W.Knobs.Keys)))
 			}
 		})
 	}
@@ -122,7 +122,7 @@ func (c *Clients) PileUp(m *cluster.Member) {
 			if c.Stopped || !m.Up {
 				return
 			}
-			c.Begin(c.Write(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys)))
+			c.Register(c.Write(-1, m, c.W.Rand.IntN(c.W.Knobs.Keys)))
 		}
 	})
 }
@@ -143,7 +143,7 @@ func AskAfterStart(m *cluster.Member) {
 		for range 6 {
 			w.After(loop.Between(w.Rand, 0, loop.Pick(w.Rand, 10*time.Millisecond, timeout, 2*timeout)), func() {
 				if m.Up && m.Incarnation == incarnation && !c.Stopped {
-					c.Begin(c.Read(-1, m, w.Rand.IntN(w.Knobs.Keys), drawAfterStart(w, m)))
+					c.Register(c.Read(-1, m, w.Rand.IntN(w.Knobs.Keys), drawAfterStart(w, m)))
 				}
 			})
 		}

@@ -28,7 +28,7 @@ func (c *Clients) Load(readers, writers []*cluster.Member, duration time.Duratio
 			schedule(readers, c.readLinearizable)
 		}
 		for range 15 {
-			schedule(writers, func(m *cluster.Member) { c.Begin(c.Write(-1, m, w.Rand.IntN(w.Knobs.Keys))) })
+			schedule(writers, func(m *cluster.Member) { c.Register(c.Write(-1, m, w.Rand.IntN(w.Knobs.Keys))) })
 		}
 	})
 }

@@ -39,7 +39,7 @@ func Probe(w *cluster.World, m *cluster.Member, noTimeout bool, enough func() bo
 				}
 				w.After(wait, try)
 			}
-			c.Begin(op)
+			c.Register(op)
 		}
 	}
 	try()
@@ -69,7 +69,7 @@ func Converged(w *cluster.World) string {
 			return "members disagree on the leader: " + m.String() + "; " + leader.String()
 		case s.AppliedIndex != committed || s.LastIndex != is.LastIndex || s.CommitIndex != s.LastIndex:
 			return "a member lags: " + m.String() + "; " + leader.String()
-		case len(requests.Handovers) > 0:
+		case len(requests.TransferRequests) > 0:
 			return m.String() + " has a pending leadership transfer"
 		case len(requests.Wishes) > 0:
 			return m.String() + " has a pending membership change"

@@ -45,13 +45,13 @@ func (c *Clients) Read(client int, m *cluster.Member, key int, a check.Ask) *Ope
 	op := c.operation(client, m, key)
 	op.Ask, op.Level, op.condition, op.shardSteps = a, a.Level, conditionOf(w, m), m.StepsShard
 	op.Floor, op.startCommit = checker.Floor(m, a), checker.CommittedTo()
-	w.ReachIf(record.OlderThanShown, a.Level == plan.Monotonic && m.Group.Executed() < op.Floor)
+	w.ReachIf(record.OlderThanShown, a.Level == plan.Monotonic && m.Group.AppliedIndex() < op.Floor)
 	w.Report.ReadsBy[a.Level][op.condition].Asked++
 	w.ReachIf(record.LeaseOfDeposed, a.Level == plan.Lease && op.condition == record.Deposed)
 	if m.Group.Status().Role == raft.Leader && m.Commit < op.Floor {
 		w.Report.ReadsOfDeposed++
 	}
-	w.TellCall(&op.Call, false)
+	w.LogCall(&op.Call, false)
 	var err error
 	if op.read, err = m.Group.Read(a.Of()); err != nil {
 		c.endRead(op, 0, err)
@@ -64,13 +64,13 @@ func (c *Clients) endRead(op *Operation, i raft.Index, err error) {
 	op.Ended = true
 	m, w := op.M, c.W
 	if err != nil {
-		w.TellCall(&op.Call, true)
+		w.LogCall(&op.Call, true)
 		return
 	}
 	op.Outcome, op.Index, op.Return = record.OutcomeApplied, i, w.Steps
 	op.Value = m.Machine.Values[op.Key]
-	w.TellCall(&op.Call, true)
-	w.Report.ReadsBy[op.Level][op.condition].Answered++
+	w.LogCall(&op.Call, true)
+	w.Report.ReadsBy[op.Level][op.condition].Responded++
 	// No message can make a round trip within one shard step, so the member responded without contacting the others.
 	if m.StepsShard <= op.shardSteps+1 && len(m.Group.Status().Configuration.Voters()) > 1 {
 		switch op.Level {
@@ -104,8 +104,8 @@ func conditionOf(w *cluster.World, m *cluster.Member) record.Condition {
 		return record.Deposed
 	case isIsolated(w.Network, m, s.Configuration.Configuration):
 		return record.IsCutOff
-	case s.Role == raft.Leader && len(operator.Requests.Of(m).Handovers) > 0:
-		return record.HandsOver
+	case s.Role == raft.Leader && len(operator.Requests.Of(m).TransferRequests) > 0:
+		return record.Transfers
 	case s.Role == raft.Leader:
 		return record.Leads
 	case s.Leader == 0:

@@ -117,7 +117,7 @@ func (p *sessionClient) register(m *cluster.Member) {
 			p.c.W.Report.Sessions++
 		}
 	}
-	p.c.W.TellCall(&op.Call, false)
+	p.c.W.LogCall(&op.Call, false)
 	p.c.propose(op)
 }
 
@@ -127,7 +127,7 @@ func (p *sessionClient) endSession(m *cluster.Member) {
 	op.Write, op.Control, op.Leaving = true, true, true
 	op.Proposal = &host.Proposal{}
 	op.Proposal.EndSession(p.id)
-	p.c.W.TellCall(&op.Call, false)
+	p.c.W.LogCall(&op.Call, false)
 	p.id = 0
 	p.c.propose(op)
 }
@@ -137,7 +137,7 @@ func (c *Clients) propose(op *Operation) {
 	if err := op.M.Group.Propose(op.Proposal); err != nil {
 		c.EndWrite(op, 0, err)
 	}
-	c.Begin(op)
+	c.Register(op)
 }
 
 // lowestWanted is the lowest serial number of a session whose response the client still wants.
@@ -177,7 +177,7 @@ func (cmd *Command) try(m *cluster.Member) {
 	op.Proposal.InSession(host.SessionCommand{Session: cmd.Session, Serial: cmd.serial, Wanted: cmd.lowest})
 	op.Done = func(op *Operation) { c.W.With(cmd.rand, func() { cmd.finishAttempt(op) }) }
 	c.abandonOutside(op)
-	c.W.TellCall(&op.Call, false)
+	c.W.LogCall(&op.Call, false)
 	c.propose(op)
 }
 
@@ -240,23 +240,23 @@ func (cmd *Command) applied(op *Operation) {
 		cmd.completed = true
 		cmd.Outcome, cmd.Index, cmd.Member, cmd.Return = record.OutcomeApplied, op.Index, op.Member, w.Steps
 	}
-	response, kept, again := op.Proposal.Answer()
+	response, kept, again := op.Proposal.Response()
 	switch {
 	case errors.Is(op.Err, host.ErrResultUnavailable):
-		w.Report.AnswersLost++
+		w.Report.ResponsesLost++
 		check.CheckerOf(w).ResponseLost(op.M, cmd.Value, cmd.serial, op.Err)
 		return
 	case !again:
-		response, kept = op.Answer, op.Answer != nil
+		response, kept = op.Response, op.Response != nil
 	default:
-		w.Report.AnsweredAgain++
+		w.Report.RespondedAgain++
 		w.ReachIf(record.RetryElsewhere, cmd.Member != op.Member)
 		if op.Index <= op.M.Machine.RestoredTo {
-			w.Report.AnsweredFromSnapshots++
+			w.Report.RespondedFromSnapshots++
 			w.Reach(record.RetryFromSnapshot)
 		}
 	}
-	check.CheckerOf(w).Answered(&op.Call, cmd.tries, response, kept)
+	check.CheckerOf(w).Responded(&op.Call, cmd.tries, response, kept)
 }
 
 // close records that the client no longer wants the command's response.
@@ -264,8 +264,8 @@ func (cmd *Command) close(op *Operation) {
 	p, w := cmd.client, cmd.client.c.W
 	p.Open = slices.DeleteFunc(p.Open, func(o *Command) bool { return o == cmd })
 	if !cmd.completed && !cmd.uncertain {
-		cmd.Outcome, cmd.Return = record.OutcomeRefused, w.Steps
-		check.CheckerOf(w).Refuse(cmd.Value)
+		cmd.Outcome, cmd.Return = record.OutcomeRejected, w.Steps
+		check.CheckerOf(w).Reject(cmd.Value)
 	}
 	p.c.History = append(p.c.History, cmd.Operation)
 	p.c.Extra(cmd.proposeLateDuplicate)
@@ -326,11 +326,11 @@ func (cmd *Command) proposeDuplicate(m *cluster.Member) {
 		case errors.Is(op.Err, host.ErrResultUnavailable):
 			checker.ResponseLost(m, cmd.Value, cmd.serial, op.Err)
 		case op.Outcome == record.OutcomeApplied:
-			response, kept, _ := op.Proposal.Answer()
-			checker.Answered(&op.Call, cmd.tries, response, kept)
+			response, kept, _ := op.Proposal.Response()
+			checker.Responded(&op.Call, cmd.tries, response, kept)
 		}
 	}
 	c.abandonOutside(op)
-	w.TellCall(&op.Call, false)
+	w.LogCall(&op.Call, false)
 	c.propose(op)
 }

@@ -20,7 +20,7 @@ type ClockSegment struct {
 }
 
 func (m *Member) startClock() {
-	m.Clocks, m.Asleep, m.RateHeld = nil, false, 0
+	m.Clocks, m.IsSuspended, m.RateHeld = nil, false, 0
 	m.Rate = m.W.DrawRate()
 	m.Clocks = append(m.Clocks, ClockSegment{At: m.W.Now, Rate: m.Rate})
 }
@@ -74,7 +74,7 @@ func (m *Member) Jump(by time.Duration) {
 // Suspend stops the clock until the given time.
 func (m *Member) Suspend(until time.Duration) {
 	m.Clocks = append(m.Clocks, ClockSegment{At: until, Shown: m.Clock(), Rate: m.Rate})
-	m.Asleep = true
+	m.IsSuspended = true
 }
 
 // Resume ends a pause or a suspension early.
@@ -98,11 +98,11 @@ func (m *Member) WokeAt(t time.Duration) time.Duration {
 
 // wakeUp notifies the process that its clock was suspended. If it still is, the process is notified again later.
 func (m *Member) wakeUp() {
-	if m.Asleep {
+	if m.IsSuspended {
 		if leader := m.W.Leader(); m.leads() && leader != nil && leader != m {
 			m.W.Reach(record.DeposedWakes)
 		}
-		m.Asleep = m.W.Now < m.Clocks[len(m.Clocks)-1].At
+		m.IsSuspended = m.W.Now < m.Clocks[len(m.Clocks)-1].At
 		m.Host.Slept()
 	}
 }

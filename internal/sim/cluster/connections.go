@@ -42,9 +42,9 @@ func (n *Network) admits(from, to *Member, dir uint64) bool {
 // handshake simulates both sides of a new connection. It reports whether each admits the other's data directory.
 func (n *Network) handshake(from, to *Member, incarnation uint64) bool {
 	if err := to.Host.Admit(from.ID, incarnation); err != nil {
-		n.W.ReachIf(record.OldRefused, from.Shelf != nil)
+		n.W.ReachIf(record.OldRejected, from.Shelf != nil)
 		if from.Up && from.Identity.Incarnation == incarnation {
-			from.Host.Refused(to.ID, wire.WrongIncarnation, err.Error())
+			from.Host.Rejected(to.ID, wire.WrongIncarnation, err.Error())
 			from.Wake()
 		}
 		return false

@@ -37,15 +37,15 @@ type Disk struct {
 	SlowUntil time.Duration
 	Takes     time.Duration // a fixed latency for each operation; zero if the disk is fast
 
-	Told  time.Duration // the longest lease promise that the member has given a leader
-	Bound time.Duration // the longest one that earlier incarnations gave
+	LeasePromised time.Duration // the longest lease promise that the member has given a leader
+	Bound         time.Duration // the longest one that earlier incarnations gave
 
-	Rotten        bool // a file was corrupted, and the member has not healed yet (check/repair.go)
-	RottenLog     bool // one of those files is a WAL segment
-	MayReport     bool // a file was corrupted or a read has failed, at any time
-	RottenJournal bool // bytes of the register's own journal are corrupt
-	JournalHadRot bool // they were, or a journal sync failed, and the register has not been restored since
-	Refuses       bool // the corruption is beyond repair
+	Rotten         bool // a file was corrupted, and the member has not healed yet (check/repair.go)
+	RottenLog      bool // one of those files is a WAL segment
+	MayReport      bool // a file was corrupted or a read has failed, at any time
+	RottenJournal  bool // bytes of the register's own journal are corrupt
+	JournalHadRot  bool // they were, or a journal sync failed, and the register has not been restored since
+	IsBeyondRepair bool // the corruption is beyond repair
 
 	IsFull  bool // its capacity is limited
 	NoNames bool // there is no space for another directory entry
@@ -55,7 +55,7 @@ type Disk struct {
 	// State that survives a group removal or a log repair. Package check verifies it.
 	Removing bool           // the removal has started and the group is not rejoined yet; its files may or may not exist
 	Promised raft.HardState // the member's hard state when the group was last removed
-	Former   []Folder       // the contents before each removal or repair
+	Lost     []DirContent   // the contents before each removal or repair
 	Outgrown int            // how many of those the log has caught up with
 
 	// What the log must contain. Package check verifies it.
@@ -69,18 +69,18 @@ type Disk struct {
 
 func NewDisk() Disk { return Disk{FS: memfs.New(), Durable: Image{First: 1}} }
 
-// Folder is the content of a data directory.
-type Folder struct {
+// DirContent is the content of a data directory.
+type DirContent struct {
 	Snapshot snapshot.Meta
 	Log      Image
 }
 
-// OldFolder is a data directory that a server used before, or that is temporarily set aside.
-type OldFolder struct {
+// OldDir is a data directory that a server used before, or that is temporarily set aside.
+type OldDir struct {
 	Disk     Disk
 	Identity host.Identity
 	Joins    bool
-	Has      Folder
+	Has      DirContent
 }
 
 // snapshotCache is package check's cached view of the snapshots on a disk.

@@ -50,8 +50,8 @@ type embedderDisks interface {
 	DiskFaults() plan.Faults
 	// Rot corrupts the disk, and describes the corruption.
 	Rot(m *Member) (what string)
-	// IsDamaged reports whether the state machine has detected corruption on its disk.
-	IsDamaged(m *Member) bool
+	// IsCorrupt reports whether the state machine has detected corruption on its disk.
+	IsCorrupt(m *Member) bool
 	// SoleKeepers reports whether the state machines may have the only copy of their state on a member.
 	SoleKeepers() bool
 	// HadRot reports whether the state machine's disk is corrupt, or was since the state machine last had all of its
@@ -77,8 +77,8 @@ type Embedded interface {
 type EmbeddedDurable interface {
 	Applied() (raft.Index, raft.Term, error)
 	Sync() error
-	// IsSoleKeeper reports whether the state machine implements KeepsAlone: see host.Features.
-	IsSoleKeeper() bool
+	// HasKeepsAlone reports whether the state machine implements KeepsAlone: see host.Features.
+	HasKeepsAlone() bool
 	KeepsAlone() (stateBytes int64, yes bool)
 }
 

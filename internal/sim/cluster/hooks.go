@@ -92,10 +92,10 @@ type Hooks struct {
 
 	// Applied: the register has applied entry e, which writes value; previous is the command before it.
 	Applied []func(r *Register, previous raft.Index, e *host.Entry, value uint64)
-	// Answered: the register has responded to a session command. Called before Applied for that command.
-	Answered []func(r *Register, e *host.Entry, value uint64, answer []byte)
-	// Executed: the register has applied a whole batch.
-	Executed []func(r *Register, batch []host.Entry)
+	// Responded: the register has responded to a session command. Called before Applied for that command.
+	Responded []func(r *Register, e *host.Entry, value uint64, response []byte)
+	// AppliedBatch: the register has applied a whole batch.
+	AppliedBatch []func(r *Register, batch []host.Entry)
 	// Restored: the register was restored from a snapshot.
 	Restored []func(r *Register)
 	// Resumes: a durable register has recovered from its journal.

@@ -30,13 +30,14 @@ func (m *Member) config() host.Config {
 		scrub = time.Second
 	}
 	c := host.Config{
-		Promise: promise, Lease: lease, Sleep: k.Sleep, KeepFounders: k.Groups > 0, AutoReplace: m.AutoReplace,
-		FS: m.Disk.FS, Dir: DataDir, ID: m.ID, ClusterID: ClusterID,
+		Promise: promise, Lease: lease, QuiesceAfter: k.QuiesceAfter, KeepInitialMembers: k.Groups > 0,
+		AutoReplace: m.AutoReplace,
+		FS:          m.Disk.FS, Dir: DataDir, ID: m.ID, ClusterID: ClusterID,
 		Rand:  rand.New(rand.NewPCG(m.W.Rand.Uint64(), m.W.Rand.Uint64())),
 		Epoch: m.wallClock(),
 		Tick:  plan.Tick, PendingBytesMax: k.PendingBytes, Compaction: k.Compaction,
 		Log:    wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments},
-		Logger: m.Logger(), Observer: m, ScrubInterval: scrub, AutoTransfer: k.AutoTransfer && k.Sleep == 0,
+		Logger: m.Logger(), Observer: m, ScrubInterval: scrub, AutoTransfer: k.AutoTransfer && k.QuiesceAfter == 0,
 	}
 	c.Resume = m.Resumption
 	return c
@@ -57,7 +58,7 @@ func (m *Member) Event(id raft.GroupID, e raft.Event) {
 		}
 		return
 	}
-	m.W.TellEvent(m.ID, e)
+	m.W.LogEvent(m.ID, e)
 	m.W.RecordAll(record.Happening{Event: e, TraceLine: record.TraceLine{
 		Kind: record.TraceEvent, Node: m.ID, What: record.EventNames[e.Kind],
 		Term: e.Term, Peer: e.Node, Index: e.Index,
@@ -100,7 +101,7 @@ func (m *Member) Saved(batch []wal.Save) {
 		return
 	}
 	if m.W.Story != nil {
-		m.Tell("has made durable %s", record.DescribeSaves(batch))
+		m.Logf("has made durable %s", record.DescribeSaves(batch))
 	}
 	if m.W.Lines != nil {
 		line := record.TraceLine{Kind: record.TraceSaved, Node: m.ID, Text: record.DescribeSaves(batch)}
@@ -171,7 +172,7 @@ func (l logger) Handle(_ context.Context, r slog.Record) error {
 		fmt.Fprintf(&text, " %v", a)
 		return true
 	})
-	l.m.Tell("logs: %s", &text)
+	l.m.Logf("logs: %s", &text)
 	if strings.HasPrefix(r.Message, "found corruption") && !l.m.Disk.MayReport {
 		l.m.W.Fail("Rot", "n%d reports corruption on an intact disk: %s", l.m.ID, &text)
 	}

@@ -25,19 +25,19 @@ type Member struct {
 
 	// Set by package operator.
 	Standing standing
-	Address  string   // its address, in runs that use addresses
-	Joins    bool     // it starts without a configuration, and receives one from the leader
-	Wiped    bool     // its data directory was lost
-	Had      Folder   // what the lost directory held
-	Emptied  []uint64 // incarnations of the data directories that were discarded so that it could rejoin
-	Recycled bool     // it was removed, and returns with a new directory
-	Removes  bool     // its next start removes the group, and joins it again
+	Address  string     // its address, in runs that use addresses
+	Joins    bool       // it starts without a configuration, and receives one from the leader
+	Wiped    bool       // its data directory was lost
+	Had      DirContent // what the lost directory held
+	Emptied  []uint64   // incarnations of the data directories that were discarded so that it could rejoin
+	Recycled bool       // it was removed, and returns with a new directory
+	Removes  bool       // its next start removes the group, and joins it again
 
 	AutoReplace bool           // host.Config.AutoReplace
 	Resumption  resume.Options // as a server sets them
 
-	Old   *OldFolder // its directory before it was wiped, or nil
-	Shelf *OldFolder // its current directory, set aside while it runs on the old one; otherwise nil
+	Old   *OldDir // its directory before it was wiped, or nil
+	Shelf *OldDir // its current directory, set aside while it runs on the old one; otherwise nil
 
 	Incarnation int           // incremented at each start
 	Identity    host.Identity // of the data directory, once it has been opened
@@ -53,10 +53,10 @@ type Member struct {
 	Timeline archive.Recorder // nil unless the group is archived
 
 	// Its clock: see clock.go.
-	Rate     int64          // in thousandths of real time
-	Clocks   []ClockSegment // the clock's history in this incarnation
-	RateHeld time.Duration  // the rate is fixed until then
-	Asleep   bool           // the clock was suspended, and the process has not been notified yet
+	Rate        int64          // in thousandths of real time
+	Clocks      []ClockSegment // the clock's history in this incarnation
+	RateHeld    time.Duration  // the rate is fixed until then
+	IsSuspended bool           // the clock was suspended, and the process has not been notified yet
 
 	// Its components: see steps.go.
 	due        [host.PartCount]bool // the component's next step is scheduled
@@ -85,9 +85,9 @@ type Member struct {
 type standing uint8
 
 const (
-	IsSpare   standing = iota // not started yet, or removed and able to return with its existing directory
-	IsMember                  // running, or will be restarted
-	IsRefused                 // stays down: its directory is corrupt, or was lost and its peers have rejected it
+	IsSpare    standing = iota // not started yet, or removed and able to return with its existing directory
+	IsMember                   // running, or will be restarted
+	IsRejected                 // stays down: its directory is corrupt, or was lost and its peers have rejected it
 )
 
 func newMember(w *World, id raft.NodeID) *Member {
@@ -119,10 +119,10 @@ func (m *Member) Subject() (s record.Subject) {
 	return s
 }
 
-// Tell adds a line about the member to the run's story.
-func (m *Member) Tell(format string, args ...any) {
+// Logf adds a line about the member to the run's story.
+func (m *Member) Logf(format string, args ...any) {
 	if m.W.Story != nil {
-		m.W.Tell("n%d %s", m.ID, fmt.Sprintf(format, args...))
+		m.W.Logf("n%d %s", m.ID, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -136,7 +136,7 @@ func (m *Member) start() {
 func (m *Member) boot() {
 	m.Up, m.DiskFailed, m.stopped, m.Commit, m.PausedUntil = true, false, false, 0, 0
 	m.Started = m.W.Now
-	m.Disk.Bound = m.Disk.Told
+	m.Disk.Bound = m.Disk.LeasePromised
 	m.startClock()
 	m.Ticks, m.Promise, m.StuckUntil, m.StuckButReads = 0, 0, 0, false
 	m.resetProcessNotes()
@@ -144,7 +144,7 @@ func (m *Member) boot() {
 	m.due, m.Held, m.Nested = [host.PartCount]bool{}, [host.PartCount]bool{}, false
 	m.Disk.FS.SetHook(m.hook)
 	m.W.Report.Starts++
-	m.Tell("starts, incarnation %d", m.Incarnation)
+	m.Logf("starts, incarnation %d", m.Incarnation)
 	m.W.Record(record.TraceLine{Kind: record.TraceStart, Node: m.ID, Incarnation: m.Incarnation})
 	for _, f := range m.W.Hooks.Starts {
 		f(m)
@@ -191,7 +191,7 @@ func (m *Member) open() {
 	for _, f := range m.W.Hooks.Opened {
 		f(m)
 	}
-	m.Tell("recovered: %v", g.Status())
+	m.Logf("recovered: %v", g.Status())
 	m.W.RecordStatus(m.ID, m.Incarnation, g.Status().Status)
 	m.resetTimer()
 	m.countTicks()
@@ -211,7 +211,7 @@ func (m *Member) removeGroup(h *host.Host) bool {
 		return false
 	}
 	m.Removes = false
-	m.Tell("has removed the group")
+	m.Logf("has removed the group")
 	for _, f := range m.W.Hooks.Removed {
 		f(m)
 	}
@@ -227,7 +227,7 @@ func (m *Member) startFailed(err error) {
 		m.W.Fail("Recovery", "n%d cannot start: %v", m.ID, err)
 		return
 	}
-	m.Tell("cannot start: %v", err)
+	m.Logf("cannot start: %v", err)
 	m.Die(Death{})
 }
 
@@ -288,7 +288,7 @@ func (d Death) String() string {
 // stack, the caller must then panic(Died{}).
 func (m *Member) Die(d Death) {
 	w := m.W
-	m.Tell("%v", d)
+	m.Logf("%v", d)
 	for _, f := range w.Hooks.Dies {
 		f(m, d)
 	}

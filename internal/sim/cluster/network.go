@@ -122,12 +122,12 @@ func (n *Network) record(kind string, from, to raft.NodeID, id uint64, p wire.Pa
 	}
 }
 
-// tell adds a message to the story. how says what happened to it, and is empty if it arrived.
-func (n *Network) tell(how string, from, to raft.NodeID, p wire.Packet) {
+// logMessage adds a message to the story. how says what happened to it, and is empty if it arrived.
+func (n *Network) logMessage(how string, from, to raft.NodeID, p wire.Packet) {
 	if n.W.Story != nil && isExtraGroup(p.Group) {
 		how = strings.TrimSpace(fmt.Sprintf("%s in group %d", how, p.Group))
 	}
-	n.W.TellMessage(how, from, to, p.Message)
+	n.W.LogMessage(how, from, to, p.Message)
 }
 
 // remember keeps a packet for Echo, and passes it to the hooks.
@@ -178,7 +178,7 @@ func (n *Network) transmit(from *Member, to raft.NodeID, what wire.Packet, b []b
 			l.Connection = connection{}
 		} else {
 			w.Strikes(plan.FaultLoss, from)
-			n.tell("is lost", from.ID, to, what)
+			n.logMessage("is lost", from.ID, to, what)
 		}
 		return
 	}
@@ -285,7 +285,7 @@ func (n *Network) Arrive(sent Packet, to raft.NodeID) {
 		w.Fail("Assertion", "a packet from n%d to n%d cannot be decoded: %v", from, to, err)
 		return
 	}
-	n.tell("", from, to, p)
+	n.logMessage("", from, to, p)
 	n.record(record.TraceArrive, from, to, sent.id, p)
 	hooks := n.hooksOf(p.Group)
 	for _, f := range hooks.Arrives {
@@ -335,7 +335,7 @@ func (n *Network) reportDisconnect(of *Member) {
 func (n *Network) Rumour(m *Member, of raft.NodeID) {
 	if m.Up {
 		n.W.Strikes(plan.FaultRumour, m)
-		m.Tell("hears that n%d cannot be reached", of)
+		m.Logf("hears that n%d cannot be reached", of)
 		m.Host.Unreachable(of)
 		m.Wake()
 	}

@@ -35,7 +35,7 @@ func (m *Member) hook(op memfs.Op, name string) error {
 	if m.Fails || m.countStrike() {
 		m.Fails = false
 		m.W.Strikes(plan.FaultDiskError, m)
-		m.Tell("the disk fails to %v %s", op, name)
+		m.Logf("the disk fails to %v %s", op, name)
 		if m.Host != nil && OfSnapshots(name) {
 			m.W.Report.SnapshotErrors++
 			for _, f := range m.W.Hooks.SnapshotFailed {

@@ -62,7 +62,7 @@ func (r *Register) Apply(batch []host.Entry) error {
 		}
 		value, key := binary.LittleEndian.Uint64(e.Command), int(e.Command[8])
 		previous := r.Applied
-		if e.Answer != nil {
+		if e.Response != nil {
 			r.respond(e, value, r.Values[key])
 		}
 		r.Values[key] = value
@@ -74,7 +74,7 @@ func (r *Register) Apply(batch []host.Entry) error {
 		}
 		keys = append(keys, key)
 	}
-	for _, f := range r.M.W.Hooks.Executed {
+	for _, f := range r.M.W.Hooks.AppliedBatch {
 		f(r, batch)
 	}
 	if r.Keeps() {
@@ -87,10 +87,10 @@ func (r *Register) Apply(batch []host.Entry) error {
 func (r *Register) respond(e *host.Entry, value, previous uint64) {
 	response := replyTo(value, previous)
 	if response != nil {
-		e.Answer.Keep(response)
+		e.Response.Keep(response)
 	}
 	r.storeResult(e)
-	for _, f := range r.M.W.Hooks.Answered {
+	for _, f := range r.M.W.Hooks.Responded {
 		f(r, e, value, response)
 	}
 }
@@ -175,7 +175,7 @@ func (r *Register) Restore(from io.Reader) error {
 // forHost returns the state machine as the host sees it.
 func (r *Register) forHost() host.Machine {
 	switch {
-	case r.IsSoleKeeper():
+	case r.HasKeepsAlone():
 		return soleRegister{durableRegister{r}}
 	case r.IsDurable():
 		return durableRegister{r}
@@ -188,12 +188,12 @@ func (r *Register) IsDurable() bool {
 	return r.Keeps() || r.Embedded != nil && r.Embedded.Durable() != nil
 }
 
-// IsSoleKeeper reports whether the state machine may use small snapshots.
-func (r *Register) IsSoleKeeper() bool {
+// HasKeepsAlone reports whether the state machine may use small snapshots.
+func (r *Register) HasKeepsAlone() bool {
 	if r.Keeps() {
 		return r.M.W.Knobs.Alone.Yes
 	}
-	return r.Embedded != nil && r.Embedded.Durable() != nil && r.Embedded.Durable().IsSoleKeeper()
+	return r.Embedded != nil && r.Embedded.Durable() != nil && r.Embedded.Durable().HasKeepsAlone()
 }
 
 // soleRegister is a durableRegister that may use small snapshots.

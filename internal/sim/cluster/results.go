@@ -28,7 +28,7 @@ func (r *Register) storeResult(e *host.Entry) {
 	if d.Results == nil {
 		d.Results = map[raft.Index][]byte{}
 	}
-	d.Results[e.Index] = e.Answer.Record(e.Index)
+	d.Results[e.Index] = e.Response.Record(e.Index)
 }
 
 // LoadResult implements host.ResultStore.

@@ -55,7 +55,7 @@ func NewWorld(o plan.Options, a plan.Attempt, gs Embedder, h Hooks) *World {
 	w.Describe = func(id raft.NodeID) string { return w.Member(id).String() }
 	w.CutLinks = w.Network.cutLinks
 	w.Terms = func(id raft.NodeID, s raft.Status) []record.TraceTerm { return w.Hooks.Terms(w.Member(id), s) }
-	w.Begin(&w.Knobs)
+	w.WriteHeader(&w.Knobs)
 	if gs != nil {
 		gs.Begin(w)
 	}

@@ -40,8 +40,8 @@ func injectCorruption(w *cluster.World, m *cluster.Member) {
 	corruptSoon(w, m, 30)
 }
 
-// BeginRot schedules disk corruption in addition to the nemesis's faults, because few moments allow it.
-func BeginRot(w *cluster.World) {
+// StartRot schedules disk corruption in addition to the nemesis's faults, because few moments allow it.
+func StartRot(w *cluster.World) {
 	if !w.Knobs.Drawn.Has(plan.FaultRot) {
 		return
 	}
@@ -201,7 +201,7 @@ func corruptJournal(w *cluster.World, m *cluster.Member) {
 			return
 		}
 		m.NoteJournalRot()
-		m.Tell("has rot in its machine's own journal, at %d of %d bytes", at, len(b))
+		m.Logf("has rot in its machine's own journal, at %d of %d bytes", at, len(b))
 		if m.Up && w.Chance(500) {
 			kill(w, m, cluster.Death{Power: w.Chance(500), Keep: 1})
 		}
@@ -284,7 +284,7 @@ func corruptPartialSnapshot(m *cluster.Member, name string) {
 		}
 		at := m.W.Rand.Int64N(int64(len(b)))
 		flipBytes(m.W, m.Disk.FS, name, at, 1)
-		m.Tell("has rot in %s, at %d of %d bytes", name, at, len(b))
+		m.Logf("has rot in %s, at %d of %d bytes", name, at, len(b))
 		m.W.Reach(record.RotInPart)
 	})
 }

@@ -31,7 +31,7 @@ func probeStaleLeader(w *cluster.World, m *cluster.Member, duration time.Duratio
 			})
 			w.After(loop.Between(w.Rand, 0, duration), func() {
 				if o := c.Choose(); o != m && o.Up && !c.Stopped {
-					c.Begin(c.Write(-1, o, w.Rand.IntN(w.Knobs.Keys)))
+					c.Register(c.Write(-1, o, w.Rand.IntN(w.Knobs.Keys)))
 				}
 			})
 		}
@@ -93,7 +93,7 @@ func GivesUp(r *cluster.Register, batch []host.Entry) {
 		if loop.Mix(m.W.Options.Seed, op.Value)%1000 >= chance { // hashed, not drawn, so other draws are unaffected
 			continue
 		}
-		m.W.Tell("%v is being executed, and its caller gives up", op)
+		m.W.Logf("%v is being executed, and its caller gives up", op)
 		at, err := m.Group.Abandon(op.Proposal)
 		client.ClientsOf(m.W).EndWrite(op, at, err)
 		m.W.ReachIf(record.GivenUpInside, term > batch[i].Term)

@@ -13,10 +13,10 @@ import (
 
 // injectClockDrift changes a member's clock rate, within the configured drift bound.
 func injectClockDrift(w *cluster.World, m *cluster.Member) {
-	if m.Up && !m.Asleep {
+	if m.Up && !m.IsSuspended {
 		w.Strikes(plan.FaultClock, m)
 		m.SetRate(w.DrawRate())
-		m.Tell("has a clock that goes at %d of 1000", m.Rate)
+		m.Logf("has a clock that goes at %d of 1000", m.Rate)
 	}
 }
 
@@ -51,7 +51,7 @@ func injectClockJump(w *cluster.World, m *cluster.Member) {
 func jumpWithin(m *cluster.Member) {
 	if span := slowClock(m, 0); span > 0 {
 		later(m, span, func() {
-			if !m.Asleep {
+			if !m.IsSuspended {
 				jumpToBound(m)
 			}
 		})
@@ -63,13 +63,13 @@ func jumpWithin(m *cluster.Member) {
 func slowClock(m *cluster.Member, slack time.Duration) (span time.Duration) {
 	w := m.W
 	span, _ = w.Knobs.PromiseLasts()
-	if !m.Up || m.Asleep || span == 0 || w.Now < m.RateHeld {
+	if !m.Up || m.IsSuspended || span == 0 || w.Now < m.RateHeld {
 		return 0
 	}
 	m.SetRate(1000 - w.Knobs.Drift)
 	m.RateHeld = w.Now + 2*span + slack + 1
 	leaseAttacks.Of(m).mayJump = w.Now + span
-	m.Tell("has a clock that goes at %d of 1000, and may jump", m.Rate)
+	m.Logf("has a clock that goes at %d of 1000, and may jump", m.Rate)
 	return span
 }
 
@@ -93,7 +93,7 @@ func slowClocksExcept(w *cluster.World, except *cluster.Member) (span time.Durat
 func jumpToBound(m *cluster.Member) {
 	w, attack := m.W, leaseAttacks.Of(m)
 	longest, shortest := w.Knobs.PromiseLasts()
-	if attack.mayJump == 0 || w.Now < attack.mayJump || w.Now+longest > m.RateHeld || m.Asleep {
+	if attack.mayJump == 0 || w.Now < attack.mayJump || w.Now+longest > m.RateHeld || m.IsSuspended {
 		return
 	}
 	attack.mayJump = 0
@@ -105,7 +105,7 @@ func jumpToBound(m *cluster.Member) {
 
 // jump makes the clock jump further than leases tolerate.
 func jump(m *cluster.Member, by time.Duration) {
-	if !m.Up || m.Asleep {
+	if !m.Up || m.IsSuspended {
 		return
 	}
 	if checker := check.CheckerOf(m.W); m.Group.Status().Role != raft.Leader {
@@ -120,7 +120,7 @@ func jump(m *cluster.Member, by time.Duration) {
 
 // JumpBy makes the clock jump.
 func JumpBy(m *cluster.Member, by time.Duration) {
-	m.Tell("has a clock that jumps by %v", by)
+	m.Logf("has a clock that jumps by %v", by)
 	m.Jump(by)
 }
 

@@ -30,7 +30,7 @@ func corrupt(m *cluster.Member, name, how string, change func(fs *memfs.FS) erro
 	m.Disk.JournalHadRot = m.Disk.JournalHadRot || isOfCheckpoint(name) // it may be the only copy of the state
 	w.Report.Rots++
 	w.Strikes(plan.FaultRot, m)
-	m.Tell("has rot in %s: %s", name, how)
+	m.Logf("has rot in %s: %s", name, how)
 	before := m.Disk.FS.KillClone()
 	m.Tamper(change)
 	switch {
@@ -152,9 +152,9 @@ func checkCorruptRead(c *check.Checker, m *cluster.Member, name string, before, 
 	}
 }
 
-// StartsDamaged reports whether a start failed on corruption that cannot be repaired: the member has no peer, or has
+// StartsCorrupt reports whether a start failed on corruption that cannot be repaired: the member has no peer, or has
 // lost both its WAL and the summary. Its operator then leaves it down.
-func StartsDamaged(m *cluster.Member, err error) bool {
+func StartsCorrupt(m *cluster.Member, err error) bool {
 	if m.Host != nil || !m.Disk.Rotten || !errors.Is(err, host.ErrCorrupt) {
 		return false
 	}
@@ -166,8 +166,8 @@ func StartsDamaged(m *cluster.Member, err error) bool {
 	if !lastCopy && !lostDisk {
 		return false
 	}
-	m.W.Reach(record.RotRefused)
-	m.Tell("cannot start: %v", err)
+	m.W.Reach(record.RotAtStart)
+	m.Logf("cannot start: %v", err)
 	operator.LeaveDown(m)
 	return true
 }

@@ -31,7 +31,7 @@ func injectSlowDisk(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultSlowDisk, m)
 	m.Disk.Slow = loop.Pick(w.Rand, 200*time.Millisecond, 2*time.Second, 20*time.Second)
 	m.Disk.SlowUntil = w.Now + loop.Between(w.Rand, 0, 40*time.Second)
-	m.Tell("has a disk that takes up to %v until %v", m.Disk.Slow, m.Disk.SlowUntil)
+	m.Logf("has a disk that takes up to %v until %v", m.Disk.Slow, m.Disk.SlowUntil)
 }
 
 // injectDiskError fails one of the next operations that change a member's disk. An error in the log must stop the
@@ -67,11 +67,11 @@ func FailReads(m *cluster.Member, op memfs.Op, name string) error {
 	w.Mix(uint64(op))
 	w.Report.ReadErrors++
 	w.Strikes(plan.FaultReadError, m)
-	m.Tell("the disk fails to %v %s", op, name)
+	m.Logf("the disk fails to %v %s", op, name)
 	m.Disk.MayReport = true
 	switch {
 	case m.Host == nil:
-		w.Reach(record.ReadRefused)
+		w.Reach(record.ReadAtStart)
 	case m.Part == host.PartRest: // the scrubber must not stop the member
 		return badsector.ErrTransient
 	case cluster.OfSnapshots(name) && m.Part != host.PartApplier:
@@ -91,7 +91,7 @@ func injectFullDisk(w *cluster.World, m *cluster.Member) {
 	free := w.Rand.Int64N(1 + loop.Pick[int64](w.Rand, 0, 600, 10_000, 100_000))
 	markFull(m)
 	m.Disk.FS.SetCapacity(max(1, m.Disk.FS.Used()+free))
-	m.Tell("has a disk with room for %d bytes", free)
+	m.Logf("has a disk with room for %d bytes", free)
 	exhaustInodes(m)
 	fillEmbedded(m)
 	freeSpaceLater(m)
@@ -114,18 +114,18 @@ func freeSpaceLater(m *cluster.Member) {
 	full := m.Disk.Full
 	w.After(loop.Between(w.Rand, 0, loop.Pick(w.Rand, 5*time.Second, 60*time.Second)), func() {
 		if m.Disk.Full == full {
-			operator.MakeRoom(m)
+			operator.FreeSpace(m)
 		}
 	})
 }
 
-// ExcusedByRoom reports whether a process has stopped, or cannot start, because its disk is full.
-func ExcusedByRoom(m *cluster.Member, err error) bool {
-	if !LacksRoom(m, err) {
+// ExcusedByFullDisk reports whether a process has stopped, or cannot start, because its disk is full.
+func ExcusedByFullDisk(m *cluster.Member, err error) bool {
+	if !LacksSpace(m, err) {
 		return false
 	}
 	if m.Host == nil {
-		m.W.Reach(record.FullRefused)
+		m.W.Reach(record.FullAtStart)
 	} else {
 		m.DiskFailed = true
 		m.W.Reach(record.FullStops)
@@ -133,9 +133,9 @@ func ExcusedByRoom(m *cluster.Member, err error) bool {
 	return true
 }
 
-// LacksRoom reports whether err is ENOSPC and the disk is indeed full. It also counts if the disk was full earlier in
+// LacksSpace reports whether err is ENOSPC and the disk is indeed full. It also counts if the disk was full earlier in
 // this process, because the shard learns of the error with a delay.
-func LacksRoom(m *cluster.Member, err error) bool {
+func LacksSpace(m *cluster.Member, err error) bool {
 	return (m.Disk.IsFull || m.Disk.WasFull == m.Incarnation) && errors.Is(err, syscall.ENOSPC)
 }
 
@@ -150,7 +150,7 @@ func exhaustInodes(m *cluster.Member) {
 		if m.Disk.NoNames = w.Chance(300); !m.Disk.NoNames {
 			return
 		}
-		m.Tell("has no room for names on its disk")
+		m.Logf("has no room for names on its disk")
 		w.After(loop.Between(w.Rand, 0, 10*time.Second), func() {
 			if m.Disk.Full == full {
 				m.Disk.NoNames = false
@@ -173,7 +173,7 @@ func FailNames(m *cluster.Member, op memfs.Op, name string) error {
 			return nil // the directory already exists
 		}
 	}
-	m.Tell("the disk has no room to %v %s", op, name)
+	m.Logf("the disk has no room to %v %s", op, name)
 	m.W.Strikes(plan.FaultFull, m)
 	m.W.Reach(at)
 	return syscall.ENOSPC

@@ -17,7 +17,7 @@ type embeddedFault struct {
 
 var embeddedFaults = cluster.NewNote[embeddedFault]()
 
-// BeginEmbedder schedules full disks and corruption for embedded state machines, in addition to the nemesis's faults.
+// StartEmbedder schedules full disks and corruption for embedded state machines, in addition to the nemesis's faults.
 //
 // An embedder's state machine may keep its state on its own disk. That disk fills up when its member's disk does, and
 // can be corrupted. With FaultFull, whichever method was called must return an error that wraps the disk's
@@ -29,7 +29,7 @@ var embeddedFaults = cluster.NewNote[embeddedFault]()
 // member's own snapshot and log. That needs no other member, so any state machine may be hit, whatever state the others
 // are in. An balsa.OnDemandSnapshotter may have no other copy on its member, so it is hit only if the other members
 // have theirs.
-func BeginEmbedder(w *cluster.World) {
+func StartEmbedder(w *cluster.World) {
 	can := plan.Faults(0)
 	if w.Embedder != nil {
 		can = w.Embedder.DiskFaults() & w.Knobs.Drawn
@@ -53,7 +53,7 @@ func fillEmbedded(m *cluster.Member) {
 	if w.Embedder == nil {
 		return
 	}
-	w.With(w.Stream(plan.OfEmbeddedRoom, uint64(m.ID), uint64(w.Report.Full)), func() {
+	w.With(w.Stream(plan.OfEmbeddedSpace, uint64(m.ID), uint64(w.Report.Full)), func() {
 		limitEmbedded(m, w.Rand.Int64N(1+loop.Pick[int64](w.Rand, 0, 0, 50, 300, 3000)))
 		if w.Chance(300) { // the member's own data is on a separate disk, which has space
 			m.Disk.NoNames = false
@@ -69,7 +69,7 @@ func limitEmbedded(m *cluster.Member, free int64) {
 	if !w.Embedder.Limit(m, free) {
 		return
 	}
-	m.Tell("has room for %d bytes on its machine's disk", free)
+	m.Logf("has room for %d bytes on its machine's disk", free)
 	if free > 0 {
 		return
 	}
@@ -118,7 +118,7 @@ func corruptEmbedded(w *cluster.World, m *cluster.Member) (corrupted bool) {
 		}
 		w.Report.Rots++
 		w.Strikes(plan.FaultRot, m)
-		m.Tell("has rot on its machine's disk: %s", what)
+		m.Logf("has rot on its machine's disk: %s", what)
 		if m.Host != nil && w.Chance(500) {
 			kill(w, m, cluster.Death{Power: w.Chance(500), Keep: 1})
 		}
@@ -126,7 +126,7 @@ func corruptEmbedded(w *cluster.World, m *cluster.Member) (corrupted bool) {
 	return corrupted
 }
 
-// EmbeddedSaysDamaged reports whether a member's state machine has correctly reported corruption on its disk.
-func EmbeddedSaysDamaged(m *cluster.Member, _ error) bool {
-	return m.W.Embedder != nil && m.W.Embedder.IsDamaged(m)
+// EmbeddedReportsCorruption reports whether a member's state machine has correctly reported corruption on its disk.
+func EmbeddedReportsCorruption(m *cluster.Member, _ error) bool {
+	return m.W.Embedder != nil && m.W.Embedder.IsCorrupt(m)
 }

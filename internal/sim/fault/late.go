@@ -72,7 +72,7 @@ func replayAcks(m *cluster.Member) {
 		return
 	}
 	timeout := w.Knobs.ElectionTimeout()
-	w.Tell("n%d hears again what it was told when it led before", m.ID)
+	w.Logf("n%d hears again what it was told when it led before", m.ID)
 	within := loop.Between(w.Rand, 0, timeout/2)
 	for _, p := range old {
 		w.Report.Duplicated++
@@ -135,7 +135,7 @@ func recordLeader(m *cluster.Member, e raft.Event) {
 			return
 		}
 		w.Reach(record.FollowsAgain)
-		m.Tell("is to hear again what n%d has answered before", e.Node)
+		m.Logf("is to hear again what n%d has answered before", e.Node)
 		window := w.Knobs.ElectionTimeout() / 4
 		f.replayUntil = w.Now + window
 		c := client.ClientsOf(w)
@@ -174,8 +174,8 @@ type rejection struct {
 	until time.Duration // it is delivered by then in any case
 }
 
-// KeepsRefusal may withhold a rejection until that window, or for at most two election timeouts.
-func KeepsRefusal(from *cluster.Member, to raft.NodeID, p cluster.Packet, msg raft.Message) cluster.Fate {
+// KeepsRejection may withhold a rejection until that window, or for at most two election timeouts.
+func KeepsRejection(from *cluster.Member, to raft.NodeID, p cluster.Packet, msg raft.Message) cluster.Fate {
 	const rejectionsMax = 8
 	w, m := from.W, from.W.Member(to)
 	reply, ok := msg.(raft.ForwardReply)
@@ -189,13 +189,13 @@ func KeepsRefusal(from *cluster.Member, to raft.NodeID, p cluster.Packet, msg ra
 	w.Strikes(plan.FaultDelay, w.Member(p.From))
 	delay := 2 * w.Knobs.ElectionTimeout()
 	t.rejections = append(t.rejections, rejection{Packet: p, term: reply.Term, until: w.Now + delay})
-	w.After(delay, func() { DeliverRefusals(m, false) })
+	w.After(delay, func() { DeliverRejections(m, false) })
 	return cluster.IsKept
 }
 
-// DeliverRefusals delivers a member's withheld rejections if their deadline has passed, or if the member is applying
+// DeliverRejections delivers a member's withheld rejections if their deadline has passed, or if the member is applying
 // entries and is in a later term.
-func DeliverRefusals(m *cluster.Member, applying bool) {
+func DeliverRejections(m *cluster.Member, applying bool) {
 	w, t := m.W, replayLogs.Of(m)
 	if len(t.rejections) == 0 || !m.Up || m.Group == nil {
 		return
@@ -210,7 +210,7 @@ func DeliverRefusals(m *cluster.Member, applying bool) {
 			left = append(left, r)
 			continue
 		}
-		w.ReachIf(record.LateRefusal, inWindow)
+		w.ReachIf(record.LateRejection, inWindow)
 		w.Network.Arrive(r.Packet, m.ID)
 	}
 	t.rejections = append(left, t.rejections...)

@@ -36,8 +36,8 @@ func AttackJointLease(m *cluster.Member, s raft.Status) {
 		if side == nil || !replaces && !w.Chance(800) || !w.Knobs.Faults.Has(plan.FaultUsurp) || w.LeavesOut(d) {
 			return
 		}
-		beginAttack(w, d, m)
-		w.Tell("n%d is besieged for its lease in a joint configuration", m.ID)
+		startAttack(w, d, m)
+		w.Logf("n%d is besieged for its lease in a joint configuration", m.ID)
 		w.Reach(record.JointLeaseAttacked)
 		Nemeses.Of(w).undisturbedUntil = w.Now + attackDuration(w)
 		setClocks(w, m, true)

@@ -60,7 +60,7 @@ func attackDuration(w *cluster.World) time.Duration {
 // attackLease attacks the leader, if it may have a lease, in one of several ways.
 func attackLease(w *cluster.World, d plan.Decision) {
 	m := w.Leader()
-	if m == nil || m.Paused() || m.Asleep || m.Promise == 0 || w.Now < w.Network.QuickUntil {
+	if m == nil || m.Paused() || m.IsSuspended || m.Promise == 0 || w.Now < w.Network.QuickUntil {
 		return
 	}
 	if len(m.Group.Status().Configuration.Voters()) < 3 {
@@ -70,8 +70,8 @@ func attackLease(w *cluster.World, d plan.Decision) {
 		Nemeses.Of(w).undisturbedUntil = w.Now + 2*attackDuration(w)
 	}
 	w.Reach(record.LeaseAttacked)
-	beginAttack(w, d, m)
-	w.Tell("n%d is besieged for its lease", m.ID)
+	startAttack(w, d, m)
+	w.Logf("n%d is besieged for its lease", m.ID)
 	w.Network.Heal()
 	if w.Chance(500) && replaceVoter(w, m) {
 		return
@@ -99,8 +99,8 @@ func attackLease(w *cluster.World, d plan.Decision) {
 	}
 }
 
-func beginAttack(w *cluster.World, d plan.Decision, m *cluster.Member) {
-	tellFault(w, d, plan.FaultUsurp, m)
+func startAttack(w *cluster.World, d plan.Decision, m *cluster.Member) {
+	logFault(w, d, plan.FaultUsurp, m)
 	w.Report.Usurpations++
 	w.Strikes(plan.FaultUsurp, m)
 }
@@ -123,7 +123,7 @@ func setClocks(w *cluster.World, m *cluster.Member, fast bool) (jump bool) {
 		return false
 	}
 	for _, o := range w.Members {
-		if o.Up && !o.Asleep {
+		if o.Up && !o.IsSuspended {
 			o.SetRate(1000 - w.Knobs.Drift)
 		}
 	}
@@ -287,10 +287,10 @@ func readFromDeposed(m *cluster.Member) {
 	run := Nemeses.Of(w)
 	run.undisturbedUntil = min(run.undisturbedUntil, w.Now+cluster.LatencyAttack)
 	w.Apart(func() {
-		if attack.resumeOnCommit && m.Asleep {
+		if attack.resumeOnCommit && m.IsSuspended {
 			attack.resumeOnCommit = false
 			w.Reach(record.Oversleeps)
-			m.Tell("is to wake up: others have committed")
+			m.Logf("is to wake up: others have committed")
 			m.Resume()
 		}
 	})

@@ -46,10 +46,10 @@ func mendLater(w *cluster.World) {
 
 // mendAfter heals all links after a delay, unless links are cut again in the meantime.
 func mendAfter(w *cluster.World, delay time.Duration) {
-	w.Tell("%v", w.Network)
+	w.Logf("%v", w.Network)
 	whileCut(w.Network)(delay, func() {
 		w.Network.Heal()
-		w.Tell("all links are mended")
+		w.Logf("all links are mended")
 	})
 }
 
@@ -98,14 +98,14 @@ func injectSwizzle(w *cluster.World, m *cluster.Member) {
 	then, timeout := whileCut(w.Network), w.Knobs.ElectionTimeout()
 	span := loop.Pick(w.Rand, timeout/4, timeout, 3*timeout)
 	back := loop.Pick(w.Rand, span, 20*time.Second)
-	w.Tell("the links of %v are cut within %v, and mended within %v", some, span, back)
+	w.Logf("the links of %v are cut within %v, and mended within %v", some, span, back)
 	for _, a := range w.Members {
 		for _, b := range w.Members[a.ID:] {
 			if some[a.ID] || some[b.ID] {
 				turn := func(cut bool) func() {
 					return func() {
 						cutBoth(w.Network, a.ID, b.ID, cut)
-						w.Tell("the link between n%d and n%d is cut: %v", a.ID, b.ID, cut)
+						w.Logf("the link between n%d and n%d is cut: %v", a.ID, b.ID, cut)
 					}
 				}
 				then(loop.Between(w.Rand, 0, span), turn(true))
@@ -128,7 +128,7 @@ func injectFlap(w *cluster.World, m *cluster.Member) {
 	end := w.Now + loop.Between(w.Rand, 0, loop.Pick(w.Rand, timeout, 5*timeout))
 	every := timeout / time.Duration(loop.Pick(w.Rand, 5, 20, 100))
 	then := whileCut(w.Network)
-	m.Tell("has links that come and go until %v, every %v: all %v, out %v, in %v", end, every, all, out, in)
+	m.Logf("has links that come and go until %v, every %v: all %v, out %v, in %v", end, every, all, out, in)
 	var turn func(cut bool)
 	turn = func(cut bool) {
 		cut = cut && w.Now < end
@@ -170,7 +170,7 @@ func injectSlowLink(w *cluster.World, m *cluster.Member) {
 	all, only, timeout := w.Chance(500), w.Members[w.Rand.IntN(len(w.Members))], w.Knobs.ElectionTimeout()
 	by := loop.Between(w.Rand, 0, loop.Pick(w.Rand, timeout/4, timeout))
 	until := w.Now + loop.Between(w.Rand, 0, loop.Pick(w.Rand, 2*timeout, 40*time.Second))
-	m.Tell("has links that take %v until %v: all %v, out %v, in %v", by, until, all, out, in)
+	m.Logf("has links that take %v until %v: all %v, out %v, in %v", by, until, all, out, in)
 	for _, o := range w.Members {
 		if o != m && (all || o == only) {
 			if out {

@@ -61,13 +61,13 @@ func injectRandom(w *cluster.World, d plan.Decision, m *cluster.Member) {
 	if !w.Knobs.Faults.Has(f) || w.LeavesOut(d) || w.Now < Nemeses.Of(w).undisturbedUntil {
 		return
 	}
-	tellFault(w, d, f, m)
+	logFault(w, d, f, m)
 	injectors[f](w, m)
 }
 
-// tellFault records in the run's story and trace that decision d injects a fault into a member.
-func tellFault(w *cluster.World, d plan.Decision, f plan.Faults, m *cluster.Member) {
-	w.Tell("fault %v, %v, on n%d", d, f, m.ID)
+// logFault records in the run's story and trace that decision d injects a fault into a member.
+func logFault(w *cluster.World, d plan.Decision, f plan.Faults, m *cluster.Member) {
+	w.Logf("fault %v, %v, on n%d", d, f, m.ID)
 	w.Record(record.TraceLine{Kind: record.TraceFault, Node: m.ID, What: f.String(), Text: d.String()})
 }
 
@@ -108,7 +108,7 @@ func AddFaults(w *cluster.World, all []plan.Added) {
 func injectAdded(w *cluster.World, a plan.Added) {
 	m := w.Members[(int(a.Member)-1)%len(w.Members)]
 	w.Report.Faults++
-	w.Tell("fault %v, added, on n%d", a, m.ID)
+	w.Logf("fault %v, added, on n%d", a, m.ID)
 	w.Record(record.TraceLine{Kind: record.TraceFault, Node: m.ID, What: a.Fault.String(), Text: a.String()})
 	injectors[a.Fault](w, m)
 }

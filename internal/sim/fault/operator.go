@@ -118,7 +118,7 @@ func forceCampaign(w *cluster.World, m *cluster.Member) {
 		return
 	}
 	w.Strikes(plan.FaultTransfer, m)
-	w.Tell("n%d is told to stand for election, and n%d has not said so", m.ID, s.Leader)
+	w.Logf("n%d is told to stand for election, and n%d has not said so", m.ID, s.Leader)
 	request := raft.TimeoutNow{Term: s.Term, LastLogIndex: s.LastIndex}
 	m.Host.Receive(s.Leader, []wire.Packet{{Group: cluster.Group, Message: request}})
 	m.Wake()

@@ -57,7 +57,7 @@ func DrawPlot(w *cluster.World) {
 			p.lagging = append(p.lagging, w.Members[i])
 		}
 		Nemeses.Of(w).Plot = p
-		w.Tell("fault %v: entries do not reach %v", d, p.lagging)
+		w.Logf("fault %v: entries do not reach %v", d, p.lagging)
 		splitsFirstEntries := w.Knobs.Raft.AppendBytesMax > 0 && w.Knobs.Raft.AppendBytesMax < 1000
 		switch {
 		case !splitsFirstEntries && w.Chance(600):
@@ -98,7 +98,7 @@ func (p *plot) End() {
 			p.w.Network.Parted = append(p.w.Network.Parted, [2]*cluster.Member{m, p.lost})
 		}
 	}
-	p.w.Tell("entries reach everybody again")
+	p.w.Logf("entries reach everybody again")
 }
 
 // Loses reports whether a message is dropped because it would deliver an entry to a lagging member.

@@ -92,12 +92,12 @@ func pause(w *cluster.World, m *cluster.Member, delay time.Duration, suspends in
 		client.ClientsOf(w).Rush(m)
 		readOnResume(client.ClientsOf(w), m)
 	}
-	m.Tell("is paused until %v, suspended: %v", m.PausedUntil, m.Asleep)
+	m.Logf("is paused until %v, suspended: %v", m.PausedUntil, m.IsSuspended)
 }
 
 // injectSlowMachine makes a member's state machine slow for a while.
 func injectSlowMachine(w *cluster.World, m *cluster.Member) {
 	w.Strikes(plan.FaultSlowMachine, m)
 	m.SlowMachine = w.Now + loop.Between(w.Rand, 0, 40*time.Second)
-	m.Tell("has a slow machine until %v", m.SlowMachine)
+	m.Logf("has a slow machine until %v", m.SlowMachine)
 }

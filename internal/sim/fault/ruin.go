@@ -19,7 +19,7 @@ import (
 // an empty one looks like that member's first start. And a quorum of the initial members with no state bootstraps the
 // cluster again.
 func MayLose(w *cluster.World, m *cluster.Member) bool {
-	return !operator.WouldBeginAnew(w, m) && mayBeLost(w, m, nil)
+	return !operator.WouldBootstrapAgain(w, m) && mayBeLost(w, m, nil)
 }
 
 // mayBeLost is like MayLose, but allows a second bootstrap. The exempt servers need not have recorded m's incarnation.

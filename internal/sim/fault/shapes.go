@@ -90,7 +90,7 @@ func Take(n *cluster.Network, s Shape) {
 }
 
 func applyTemporarily(w *cluster.World, s Shape) {
-	w.Tell("the network is %s", s.Name)
+	w.Logf("the network is %s", s.Name)
 	Take(w.Network, s)
 	mendLater(w)
 }

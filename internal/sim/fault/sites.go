@@ -33,7 +33,7 @@ func OperateSites(w *cluster.World) {
 			}
 			isFree := !operator.Changing(w) && w.Now >= Nemeses.Of(w).undisturbedUntil
 			if leader := w.Leader(); leader != nil && isFree && !w.LeavesOut(d) {
-				w.Tell("fault %v, on the sites", d)
+				w.Logf("fault %v, on the sites", d)
 				actOnSites(w, leader)
 			}
 			OperateSites(w)

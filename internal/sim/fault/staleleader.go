@@ -23,7 +23,7 @@ func injectStaleLeader(w *cluster.World, m *cluster.Member) {
 	}
 	w.Report.Usurpations++
 	w.Strikes(plan.FaultUsurp, m)
-	w.Tell("n%d is made to hold on to its office", m.ID)
+	w.Logf("n%d is made to hold on to its office", m.ID)
 	slowAmongFast(w, m)
 	timeout := w.Knobs.ElectionTimeout()
 	duration := 2 * timeout
@@ -75,7 +75,7 @@ func injectStaleLeader(w *cluster.World, m *cluster.Member) {
 func slowAmongFast(w *cluster.World, m *cluster.Member) {
 	for _, o := range w.Members {
 		switch {
-		case !o.Up || o.Asleep:
+		case !o.Up || o.IsSuspended:
 		case o == m:
 			o.SetRate(1000 - w.Knobs.Drift)
 		default:
@@ -103,7 +103,7 @@ func expireOnePromise(w *cluster.World, m *cluster.Member) {
 		if w.Network.Cuts != cuts || m.Group.Status().Role != raft.Leader {
 			return
 		}
-		w.Tell("n%d has not heard n%d for long, and the others are to hear it no more", o.ID, m.ID)
+		w.Logf("n%d has not heard n%d for long, and the others are to hear it no more", o.ID, m.ID)
 		w.Network.LeaveAlone(m)
 		for _, other := range w.Members {
 			if other != m {

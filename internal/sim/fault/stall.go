@@ -34,7 +34,7 @@ func stall(m *cluster.Member, delay time.Duration) {
 	w.Report.Stalls++
 	w.Strikes(plan.FaultStall, m)
 	m.StuckUntil, m.StuckButReads = w.Now+delay, w.Chance(300)
-	m.Tell("has a disk that is stuck until %v, reads: %v", m.StuckUntil, !m.StuckButReads)
+	m.Logf("has a disk that is stuck until %v, reads: %v", m.StuckUntil, !m.StuckButReads)
 	if w.Chance(300) {
 		later(m, delay, func() {
 			w.Report.DeathsStuck++
@@ -142,9 +142,9 @@ func (l *stalledLeader) checkHeartbeats(m *cluster.Member, s raft.Status) {
 	})
 }
 
-// HandoverSlack is the time that a leader with a stalled disk needs to transfer leadership on a healthy network, beyond
+// TransferSlack is the time that a leader with a stalled disk needs to transfer leadership on a healthy network, beyond
 // its timeout: message round trips, a vote, and syncing two entries.
-const HandoverSlack = time.Second
+const TransferSlack = time.Second
 
 // Never64 is a time that is never reached.
 const Never64 = time.Duration(1<<63 - 1)

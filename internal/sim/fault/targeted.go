@@ -95,13 +95,13 @@ func dieBeforeInstall(m *cluster.Member) bool {
 
 // dieAt arms ambush d to kill a member's process at one of its next disk operations.
 func dieAt(m *cluster.Member, d plan.Decision, in int, death cluster.Death, what string) {
-	tellAmbush(m, d, death.Name(), what)
+	logAmbush(m, d, death.Name(), what)
 	arm(m, cluster.Strike{In: in, Death: &death})
 }
 
-// tellAmbush records an ambush: its effect in the run's story, and its fault in the trace.
-func tellAmbush(m *cluster.Member, d plan.Decision, fault, what string) {
-	m.W.Tell("fault %v: n%d %s", d, m.ID, what)
+// logAmbush records an ambush: its effect in the run's story, and its fault in the trace.
+func logAmbush(m *cluster.Member, d plan.Decision, fault, what string) {
+	m.W.Logf("fault %v: n%d %s", d, m.ID, what)
 	m.W.Record(record.TraceLine{Kind: record.TraceFault, Node: m.ID, What: fault, Text: d.String()})
 }
 
@@ -265,7 +265,7 @@ func ambushDisk(m *cluster.Member, perMille int, needs plan.Faults, what string,
 		}
 		d := nextAmbush(w) // only here: there are too many operations to number each
 		if w.Knobs.Faults&needs == needs && !w.LeavesOut(d) {
-			tellAmbush(m, d, plan.FaultKill.String(), what)
+			logAmbush(m, d, plan.FaultKill.String(), what)
 			inject()
 			disarm(m)
 		}

@@ -83,7 +83,7 @@ func deliverLate(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byt
 		c.KeepQuiet(w.Now + delay)
 	}
 	p := n.PacketOf(from, b)
-	w.Tell("n%d is asked to stand for election, and hears of it %v later", to, delay)
+	w.Logf("n%d is asked to stand for election, and hears of it %v later", to, delay)
 	w.After(delay, func() {
 		if !w.Chaos {
 			return
@@ -101,7 +101,7 @@ func deliverLate(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byt
 // deliverOnAbort delivers a TimeoutNow just after its sender has aborted the transfer.
 func deliverOnAbort(w *cluster.World, from *cluster.Member, to raft.NodeID, b []byte) {
 	n, p, incarnation := w.Network, w.Network.PacketOf(from, b), from.Incarnation
-	w.Tell("n%d is asked to stand for election, and hears of it when n%d has given up", to, from.ID)
+	w.Logf("n%d is asked to stand for election, and hears of it when n%d has given up", to, from.ID)
 	transferFaults.Of(w).onAbort = func(m *cluster.Member) {
 		if m != from || !m.Up || m.Incarnation != incarnation {
 			return
@@ -128,8 +128,8 @@ func transferEnded(m *cluster.Member) {
 	}
 }
 
-// HandsOver sometimes cuts all links to a leader that has just sent a TimeoutNow.
-func HandsOver(m *cluster.Member, _ raft.NodeID, msg raft.Message) {
+// Transfers sometimes cuts all links to a leader that has just sent a TimeoutNow.
+func Transfers(m *cluster.Member, _ raft.NodeID, msg raft.Message) {
 	w := m.W
 	if _, ok := msg.(raft.TimeoutNow); !ok || w.Now < transferFaults.Of(w).promptUntil {
 		return
@@ -140,7 +140,7 @@ func HandsOver(m *cluster.Member, _ raft.NodeID, msg raft.Message) {
 		}
 		w.Report.Usurpations++
 		w.Strikes(plan.FaultUsurp, m)
-		w.Tell("n%d is to hear nothing of who follows it", m.ID)
+		w.Logf("n%d is to hear nothing of who follows it", m.ID)
 		cutInbound(w.Network, m)
 		timeout := w.Knobs.ElectionTimeout()
 		mendAfter(w, loop.Between(w.Rand, 0, timeout))

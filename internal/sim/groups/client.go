@@ -172,8 +172,8 @@ func (g *group) retry(c command, in host.SessionCommand, tries int) {
 		proposal.InSession(in)
 		p.propose(proposal, p.live.Propose, func(_ raft.Index, err error) {
 			position := *proposal.Owner.(*int)
-			if answer, kept, again := proposal.Answer(); again && kept {
-				n, _ := binary.Uvarint(answer)
+			if response, kept, again := proposal.Response(); again && kept {
+				n, _ := binary.Uvarint(response)
 				position = int(n)
 			}
 			if errors.Is(err, host.ErrSessionExpired) { // no session of these groups is ended or evicted

@@ -42,7 +42,7 @@ type group struct {
 	changing  bool          // a call of ChangeMembers is in flight
 	version   uint32        // the highest command version that was proposed
 
-	history
+	observations
 }
 
 // replica is one host's replica of a group. It outlives the host's processes.
@@ -119,8 +119,8 @@ func (r *run) turn(who, n int, every time.Duration, act func()) {
 func (r *run) create() *group {
 	w := r.w
 	g := &group{
-		w: w, id: cluster.Group + 1 + raft.GroupID(len(r.groups)), version: 1, history: newHistory(),
-		kind: loop.Pick(w.Rand, inMemory, inMemory, durable, soleKeeper, soleKeeper, soleKeeperAt),
+		w: w, id: cluster.Group + 1 + raft.GroupID(len(r.groups)), version: 1, observations: newObservations(),
+		kind: loop.Pick(w.Rand, inMemory, inMemory, durable, keepsAlone, keepsAlone, keepsAloneAt),
 	}
 	for _, m := range w.Members {
 		g.replicas = append(g.replicas, &replica{group: g, m: m, maxVersion: loop.Pick[uint32](w.Rand, 1, 2, 2)})
@@ -133,13 +133,13 @@ func (r *run) create() *group {
 	slices.SortFunc(g.members, func(a, b raft.Member) int { return cmp.Compare(a.ID, b.ID) })
 	g.initialConfig = raft.Configuration{Members: slices.Clone(g.members)}
 	r.groups = append(r.groups, g)
-	w.Tell("in group %d: created with %v state machines and the members %v", g.id, g.kind, g.initialConfig)
+	w.Logf("in group %d: created with %v state machines and the members %v", g.id, g.kind, g.initialConfig)
 	return g
 }
 
 // delete has all hosts remove the group.
 func (g *group) delete() {
-	g.w.Tell("in group %d: deleted", g.id)
+	g.w.Logf("in group %d: deleted", g.id)
 	g.members, g.target = nil, nil
 }
 
@@ -240,7 +240,7 @@ func (p *replica) String() string {
 // logf adds a line about the replica to the run's story.
 func (p *replica) logf(format string, args ...any) {
 	if p.w.Story != nil {
-		p.m.Tell("in group %d: %s", p.id, fmt.Sprintf(format, args...))
+		p.m.Logf("in group %d: %s", p.id, fmt.Sprintf(format, args...))
 	}
 }
 

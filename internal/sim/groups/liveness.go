@@ -33,7 +33,7 @@ func Exercise(w *cluster.World, corrupt func(*cluster.Member), lose LoseDisk) {
 	w.With(w.Stream(plan.OfGroups, 1, 0), func() {
 		w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a late message may start an election
 		// Such a host has lost both its WAL and the summary. The operator leaves it down.
-		if slices.ContainsFunc(w.Members, func(m *cluster.Member) bool { return m.Disk.Refuses }) {
+		if slices.ContainsFunc(w.Members, func(m *cluster.Member) bool { return m.Disk.IsBeyondRepair }) {
 			return
 		}
 		r.recover()
@@ -124,7 +124,7 @@ func (r *run) operateOnSome() {
 	w, duration := r.w, time.Duration(0)
 	for range 1 + w.Rand.IntN(w.Knobs.Groups) {
 		if g := r.pick(); !slices.Contains(r.operated, g) {
-			w.Tell("in group %d: operations start", g.id)
+			w.Logf("in group %d: operations start", g.id)
 			r.operated = append(r.operated, g)
 			duration = max(duration, r.operateOn(g))
 		}
@@ -159,10 +159,10 @@ func (r *run) stopHost() {
 			g.on(m.ID).stoppedUntil = w.Now + loop.Pick(w.Rand, 0, untilChecked) // it may not join all groups again
 		}
 	case 2:
-		m.Tell("is isolated")
+		m.Logf("is isolated")
 		w.Network.LeaveAlone(m)
 	case 3:
-		m.Tell("is not heard")
+		m.Logf("is not heard")
 		for _, o := range w.Members {
 			w.Network.Link(m.ID, o.ID).Cut = o != m
 		}
@@ -255,7 +255,7 @@ func (g *group) isOperated() bool { return slices.Contains(runs.Of(g.w).operated
 // checkStateless checks that a member without state does not stay leader. It is called at intervals.
 func (g *group) checkStateless() {
 	w := g.w
-	if !g.isOperated() || g.kind < soleKeeper {
+	if !g.isOperated() || g.kind < keepsAlone {
 		return
 	}
 	for _, p := range g.where((*replica).running) {

@@ -16,8 +16,8 @@ type machineKind uint8
 const (
 	inMemory machineKind = iota
 	durable
-	soleKeeper
-	soleKeeperAt // also has RestoreAt
+	keepsAlone
+	keepsAloneAt // also has RestoreAt
 )
 
 func (k machineKind) String() string {
@@ -79,8 +79,8 @@ func (m *machine) Apply(batch []host.Entry) error {
 		if e.Proposal != nil {
 			*e.Proposal.Owner.(*int) = m.count
 		}
-		if e.Answer != nil {
-			e.Answer.Keep(binary.AppendUvarint(nil, uint64(m.count)))
+		if e.Response != nil {
+			e.Response.Keep(binary.AppendUvarint(nil, uint64(m.count)))
 		}
 	}
 	m.store()
@@ -132,10 +132,10 @@ func (m *machine) restore(r io.Reader, i raft.Index, t raft.Term) error {
 func (m *machine) Features() host.Features {
 	f := host.Features{CommandVersion: func() uint32 { return m.maxVersion }}
 	switch m.kind {
-	case soleKeeperAt:
+	case keepsAloneAt:
 		f.RestoreAt = m.restore
 		fallthrough
-	case soleKeeper:
+	case keepsAlone:
 		f.KeepsAlone = func() (stateBytes int64, yes bool) { return 0, true }
 		fallthrough
 	case durable:

@@ -194,7 +194,7 @@ func (g *group) hasCopy(among func(*replica) bool) bool {
 }
 
 // mayWipe reports whether the group survives the loss of the replica's state machine files.
-func (p *replica) mayWipe() bool { return p.kind < soleKeeper || p.hasCopy(p.isNot) }
+func (p *replica) mayWipe() bool { return p.kind < keepsAlone || p.hasCopy(p.isNot) }
 
 // mayRemove reports whether the group survives the removal of a member's data: the other voters are a quorum, and still
 // have everything that they acknowledged. A voter that has never applied an entry may rejoin without a configuration,

@@ -54,7 +54,7 @@ func (p *replica) reconcile() {
 	case !p.wanted():
 		p.close()
 	default:
-		p.appliedIndex = max(p.appliedIndex, p.live.Executed())
+		p.appliedIndex = max(p.appliedIndex, p.live.AppliedIndex())
 	}
 }
 

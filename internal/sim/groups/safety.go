@@ -13,9 +13,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// history records what all replicas of a group have done. It outlives every crash: if a command that was applied
+// observations records what all replicas of a group have done. It outlives every crash: if a command that was applied
 // anywhere is lost, the next one takes its position, which checkApplied detects.
-type history struct {
+type observations struct {
 	applied   []appliedCommand
 	position  map[uint64]int  // in applied, from 1, by the command's ID
 	rejected  map[uint64]bool // commands that ended with host.ErrNotCommitted
@@ -37,15 +37,15 @@ type ballot struct {
 	term  raft.Term
 }
 
-func newHistory() history {
-	return history{
+func newObservations() observations {
+	return observations{
 		position: map[uint64]int{}, rejected: map[uint64]bool{},
 		leaders: map[raft.Term]*host.Group{}, ballots: map[ballot]raft.NodeID{}, campaigns: map[ballot]logEnd{},
 	}
 }
 
 // after returns the state after a number of commands.
-func (h *history) after(count int) state {
+func (h *observations) after(count int) state {
 	if count == 0 {
 		return state{}
 	}
@@ -90,7 +90,7 @@ type replicaFacts struct {
 
 // hasState reports whether the replica can reach the group's state without a snapshot from another one.
 func (p *replica) hasState() bool {
-	return p.kind < soleKeeper || p.appliedIndex >= p.compacted && !p.m.Disk.Rotten
+	return p.kind < keepsAlone || p.appliedIndex >= p.compacted && !p.m.Disk.Rotten
 }
 
 // mayMissLog reports whether the replica may be missing entries that it had before it was removed or corrupted.

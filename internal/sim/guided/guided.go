@@ -25,16 +25,16 @@ type Run struct {
 	over bool
 }
 
-// Begin creates the same run as whole.Run, paused before its first step.
-func Begin(o plan.Options) (*Run, error) {
+// Start creates the same run as whole.Run, paused before its first step.
+func Start(o plan.Options) (*Run, error) {
 	return start(o, plan.Attempt{}, func(w *cluster.World) { whole.Play(w) })
 }
 
-// BeginCalm creates an endless run of o.Members members, with no faults and no client calls except those from Do.
-func BeginCalm(o plan.Options) (*Run, error) {
+// StartCalm creates an endless run of o.Members members, with no faults and no client calls except those from Do.
+func StartCalm(o plan.Options) (*Run, error) {
 	o.Without, _ = plan.ParseDecisions("calls")
 	return start(o, plan.Attempt{Calm: true}, func(w *cluster.World) {
-		hand.Begin(w)
+		hand.Prepare(w)
 		for _, m := range w.Members {
 			m.Restart()
 		}

@@ -23,7 +23,7 @@ func TestGuided(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, err := Begin(o)
+	g, err := Start(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestDeeds(t *testing.T) {
 func TestDeedsBesideFaults(t *testing.T) {
 	done := 0
 	for seed := uint64(1); seed <= uint64(*seedsFlag)/5; seed++ {
-		g, err := Begin(plan.Options{Seed: seed})
+		g, err := Start(plan.Options{Seed: seed})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func drawAction(r *rand.Rand, servers, messages int) string {
 // playCalm runs a calm cluster for 10,000 steps, and returns the trace hash.
 func playCalm(t *testing.T, o plan.Options, between func(*Run)) uint64 {
 	t.Helper()
-	g, err := BeginCalm(o)
+	g, err := StartCalm(o)
 	if err != nil {
 		t.Fatal(err)
 	}

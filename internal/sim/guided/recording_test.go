@@ -22,7 +22,7 @@ func TestRecordings(t *testing.T) {
 	long.Sweep(t)
 	inputs := map[string]int{}
 	for seed := range *recordedSeeds {
-		g, err := Begin(plan.Options{Seed: seed + 1, Workload: []string{"", "", "sleep"}[seed%3]})
+		g, err := Start(plan.Options{Seed: seed + 1, Workload: []string{"", "", "sleep"}[seed%3]})
 		if err != nil {
 			t.Fatal(err)
 		}

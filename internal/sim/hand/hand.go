@@ -118,8 +118,8 @@ var manualStates = cluster.NewNote[manualState]()
 // lets a heartbeat be acknowledged before the next.
 const latency = 70 * time.Millisecond
 
-// Begin prepares a fault-free run with slow links.
-func Begin(w *cluster.World) {
+// Prepare prepares a fault-free run with slow links.
+func Prepare(w *cluster.World) {
 	w.EndFaults()
 	for _, a := range w.Members {
 		for _, b := range w.Members {

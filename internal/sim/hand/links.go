@@ -49,7 +49,7 @@ func setCut(yes bool, m *cluster.Member, others ...*cluster.Member) (changes boo
 	if changes {
 		n.Cuts++ // keeps an earlier fault's scheduled heal from undoing this
 		n.SeveredAt = m.W.Now
-		m.W.Tell("%v", n)
+		m.W.Logf("%v", n)
 		m.W.RecordLinks()
 	}
 	return changes

@@ -35,7 +35,7 @@ func start(m *cluster.Member) error {
 	switch {
 	case m.Up:
 		return fmt.Errorf("n%d is already running", m.ID)
-	case m.Standing == cluster.IsRefused:
+	case m.Standing == cluster.IsRejected:
 		return fmt.Errorf("n%d was rejected because its disk was lost: remove it, and add it again", m.ID)
 	case m.Standing != cluster.IsMember:
 		return fmt.Errorf("n%d is not a member: add it", m.ID)
@@ -58,7 +58,7 @@ func pause(m *cluster.Member) error {
 		return fmt.Errorf("n%d is paused", m.ID)
 	}
 	pauses.Of(m).yes = true
-	m.Tell("is paused")
+	m.Logf("is paused")
 	incarnation := m.Incarnation
 	var wait func()
 	wait = func() {
@@ -78,7 +78,7 @@ func resume(m *cluster.Member) error {
 		return fmt.Errorf("n%d is not paused", m.ID)
 	}
 	pauses.Of(m).yes = false
-	m.Tell("goes on")
+	m.Logf("goes on")
 	m.Resume()
 	return nil
 }
@@ -91,7 +91,7 @@ func stall(m *cluster.Member) error {
 		return errDown(m)
 	}
 	m.StuckUntil, m.StuckButReads = fault.Never64, false
-	m.Tell("has a disk that is stuck")
+	m.Logf("has a disk that is stuck")
 	return nil
 }
 
@@ -100,7 +100,7 @@ func unstall(m *cluster.Member) error {
 		return fmt.Errorf("the disk of n%d is not stalled", m.ID)
 	}
 	m.StuckUntil = 0
-	m.Tell("has a disk that works again")
+	m.Logf("has a disk that works again")
 	return nil
 }
 
@@ -131,7 +131,7 @@ func request(m *cluster.Member, call func(*client.Clients) *client.Operation) er
 	c := client.ClientsOf(m.W)
 	op := call(c)
 	op.Patient = true
-	c.Begin(op)
+	c.Register(op)
 	return nil
 }
 
@@ -146,7 +146,7 @@ func lead(m *cluster.Member) error {
 		return errNoLeader
 	case leader == m:
 		return fmt.Errorf("n%d is already the leader", m.ID)
-	case len(operator.Requests.Of(leader).Handovers) > 0:
+	case len(operator.Requests.Of(leader).TransferRequests) > 0:
 		return fmt.Errorf("n%d is transferring leadership to another member", leader.ID)
 	}
 	operator.Transfer(leader, m.ID)

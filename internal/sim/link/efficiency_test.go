@@ -146,8 +146,8 @@ func TestCatchUp(t *testing.T) {
 			c.After(k.breakAfter, lagging.crash)
 			c.After(k.breakAfter+200*ms, func() { lagging.isolated = false })
 		}
-		goal, stop := leader.group.Executed(), c.load(leader.put(0), 50)
-		atMost(t, k.name+": time", c.until(func() bool { return lagging.group.Executed() >= goal }), k.tookMax)
+		goal, stop := leader.group.AppliedIndex(), c.load(leader.put(0), 50)
+		atMost(t, k.name+": time", c.until(func() bool { return lagging.group.AppliedIndex() >= goal }), k.tookMax)
 		took := stop()
 		atMost(t, k.name+": bytes sent per byte needed", float64(lagging.received)/float64(needed), 1.1)
 		if lagging.received < needed {
@@ -185,7 +185,7 @@ func TestCatchUpUnderJitter(t *testing.T) {
 			c.After(20*ms, vary)
 		}
 		vary()
-		took += c.until(func() bool { return lagging.group.Executed() >= leader.group.Executed() })
+		took += c.until(func() bool { return lagging.group.AppliedIndex() >= leader.group.AppliedIndex() })
 		atMost(t, k.name+": time", took, 2500*ms)
 	}
 }

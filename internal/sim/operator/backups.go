@@ -23,7 +23,7 @@ var Backups = cluster.NewNote[backups]()
 
 // snapshotRequest is a snapshot that the operator has requested from a process.
 type snapshotRequest struct {
-	*host.Taking
+	*host.SnapshotRequest
 	backup   bool
 	minIndex raft.Index // the commit index at the time of the request
 }
@@ -53,14 +53,14 @@ func scheduleSnapshot(w *cluster.World) {
 func requestSnapshot(m *cluster.Member, backup bool) {
 	t := &snapshotRequest{backup: backup, minIndex: check.CheckerOf(m.W).CommittedTo()}
 	if !backup {
-		t.Taking = m.Group.Compact()
+		t.SnapshotRequest = m.Group.Compact()
 	} else {
 		var err error
-		if t.Taking, err = m.Group.Copy(t.minIndex); err != nil {
+		if t.SnapshotRequest, err = m.Group.Copy(t.minIndex); err != nil {
 			return // too many backups are in progress
 		}
 	}
-	m.Tell("is asked for a snapshot of entry %d or later (backup: %v)", t.minIndex, backup)
+	m.Logf("is asked for a snapshot of entry %d or later (backup: %v)", t.minIndex, backup)
 	Requests.Of(m).Takings = append(Requests.Of(m).Takings, t)
 	m.Wake()
 }
@@ -90,10 +90,10 @@ func (t *snapshotRequest) finish(m *cluster.Member) {
 	defer t.Close()
 	switch err := t.Err(); {
 	case err != nil:
-		m.Tell("fails to take a snapshot: %v", err)
+		m.Logf("fails to take a snapshot: %v", err)
 		return
 	case !t.backup:
-		m.Tell("has compacted its log up to entry %d", t.Index())
+		m.Logf("has compacted its log up to entry %d", t.Index())
 		if newest := check.CheckerOf(m.W).SnapshotOf(m); newest.Index < t.Index() && !m.Disk.Rotten {
 			m.W.Fail("Snapshot Durable", "n%d reports a durable snapshot at %d, but its newest one is at %d",
 				m.ID, t.Index(), newest.Index)
@@ -110,11 +110,11 @@ func (t *snapshotRequest) finish(m *cluster.Member) {
 		err = b.Write(&out, t)
 	}
 	if err != nil {
-		m.Tell("fails to write a backup: %v", err)
+		m.Logf("fails to write a backup: %v", err)
 		return
 	}
 	check.CheckerOf(m.W).CheckBackup(m, out.Bytes())
 	m.W.Report.Backups++
-	m.Tell("writes a backup of entry %d", b.Index)
+	m.Logf("writes a backup of entry %d", b.Index)
 	*Backups.Of(m.W) = backups{Bytes: out.Bytes(), Index: b.Index, Of: m.ID}
 }

@@ -25,9 +25,9 @@ var Operators = cluster.NewNote[operator]()
 
 // pendingRequests are the operator's outstanding requests to a process.
 type pendingRequests struct {
-	Handovers []*transferRequest
-	Wishes    []*changeRequest
-	Takings   []*snapshotRequest
+	TransferRequests []*transferRequest
+	Wishes           []*changeRequest
+	Takings          []*snapshotRequest
 }
 
 var Requests = cluster.NewProcessNote[pendingRequests]()
@@ -63,7 +63,7 @@ func request(m *cluster.Member, change raft.Change) {
 	ch := &changeRequest{ID: change.ID, Want: change.Members, MembersChange: m.Group.ChangeMembers(change)}
 	m.W.Report.Changes++
 	m.W.Strikes(plan.FaultMembers, m)
-	m.Tell("is asked for the members %v", check.DescribeMembers(ch.Want))
+	m.Logf("is asked for the members %v", check.DescribeMembers(ch.Want))
 	Requests.Of(m).Wishes = append(Requests.Of(m).Wishes, ch)
 	m.Wake()
 	if !m.W.Chaos {
@@ -152,14 +152,14 @@ func FollowWishes(m *cluster.Member) {
 		if !cluster.IsClosed(c.Done()) {
 			return false
 		}
-		m.Tell("ends the change to %v: %v", check.DescribeMembers(c.Want), c.Err())
+		m.Logf("ends the change to %v: %v", check.DescribeMembers(c.Want), c.Err())
 		if c.Err() == nil {
 			m.W.Report.ChangesDone++
 			check.CheckerOf(m.W).Changed(m, c.ID, c.Want)
 		}
 		rejected := (*raft.ChangeError)(nil)
 		if errors.As(c.Err(), &rejected) && !errors.Is(c.Err(), host.ErrUnknownOutcome) {
-			check.CheckerOf(m.W).RefusedChange(c.ID)
+			check.CheckerOf(m.W).RejectedChange(c.ID)
 		}
 		return true
 	})

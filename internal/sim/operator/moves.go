@@ -13,9 +13,9 @@ import (
 // the transport is not simulated. But like a balsa.Node, each member updates its address in the configuration. That
 // causes membership changes in the middle of elections, other changes and crashes.
 
-// BeginMoves draws whether addresses change in this run. It uses its own random stream, so that other runs are
+// StartMoves draws whether addresses change in this run. It uses its own random stream, so that other runs are
 // unaffected.
-func BeginMoves(w *cluster.World) { Operators.Of(w).Moves = w.Stream(plan.OfMoves, 0, 0).IntN(5) == 0 }
+func StartMoves(w *cluster.World) { Operators.Of(w).Moves = w.Stream(plan.OfMoves, 0, 0).IntN(5) == 0 }
 
 // Move gives a starting server a new address during the fault phase.
 func Move(m *cluster.Member) {

@@ -28,29 +28,29 @@ func Lose(m *cluster.Member) {
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
-	m.Tell("loses its data directory")
+	m.Logf("loses its data directory")
 	m.Wiped = true
-	m.Had = cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable.Clone()}
+	m.Had = cluster.DirContent{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable.Clone()}
 	m.Identity = host.Identity{}
 	m.Disk = cluster.NewDisk()
 }
 
-// WouldBeginAnew reports whether the cluster could bootstrap again if m, one of its initial members, got an empty
+// WouldBootstrapAgain reports whether the cluster could bootstrap again if m, one of its initial members, got an empty
 // data directory.
 //
 // An empty directory cannot be distinguished from that of a member that has not started yet, unless a configuration
 // records which directory m had. If m and the initial members without such a record are a quorum of the initial
 // configuration, they can elect a leader and bootstrap again. Entries that m had committed together with some of them
 // then exist only in the lost directory.
-func WouldBeginAnew(w *cluster.World, m *cluster.Member) bool {
-	isUnaware := func(o *cluster.Member) bool { return o == m || !check.CheckerOf(w).KnowsFolder(o, m) }
+func WouldBootstrapAgain(w *cluster.World, m *cluster.Member) bool {
+	isUnaware := func(o *cluster.Member) bool { return o == m || !check.CheckerOf(w).KnowsIncarnation(o, m) }
 	return isInitial(m) && isInitialQuorum(w, isUnaware)
 }
 
-// WouldBeginAnewTogether is WouldBeginAnew for members that are wiped at once, in a cluster that has recorded all
-// directories. An initial member that remains prevents a second bootstrap, but one that was added later does not: see
-// docs/operate/membership.md.
-func WouldBeginAnewTogether(w *cluster.World, wiped []*cluster.Member) bool {
+// WouldBootstrapAgainTogether is WouldBootstrapAgain for members that are wiped at once, in a cluster that has recorded
+// all directories. An initial member that remains prevents a second bootstrap, but one that was added later does not:
+// see docs/operate/membership.md.
+func WouldBootstrapAgainTogether(w *cluster.World, wiped []*cluster.Member) bool {
 	remains := func(o *cluster.Member) bool { return isInitial(o) && !slices.Contains(wiped, o) }
 	bootstraps := func(o *cluster.Member) bool { return slices.Contains(wiped, o) && !o.Joins }
 	return !slices.ContainsFunc(check.Cluster(w), remains) && isInitialQuorum(w, bootstraps)
@@ -71,12 +71,12 @@ func isInitialQuorum(w *cluster.World, is func(*cluster.Member) bool) bool {
 
 // Empty gives a non-member an empty data directory to join with.
 func Empty(m *cluster.Member) {
-	m.Tell("gets an empty data directory to join with")
+	m.Logf("gets an empty data directory to join with")
 	if !m.Wiped {
 		m.Old = detachDir(m)
 	}
 	m.W.Report.Recycled++
-	m.Joins, m.Wiped, m.Had, m.Recycled, m.Standing = true, false, cluster.Folder{}, true, cluster.IsSpare
+	m.Joins, m.Wiped, m.Had, m.Recycled, m.Standing = true, false, cluster.DirContent{}, true, cluster.IsSpare
 	m.W.Network.Parted = slices.DeleteFunc(m.W.Network.Parted, func(pair [2]*cluster.Member) bool {
 		return pair[0] == m || pair[1] == m
 	})
@@ -99,7 +99,7 @@ func Recycle(m *cluster.Member) {
 func MayComeBack(m *cluster.Member) bool {
 	switch {
 	case m.Up:
-	case m.Standing == cluster.IsRefused && Replaced(m):
+	case m.Standing == cluster.IsRejected && Replaced(m):
 		Empty(m)
 	case m.Standing == cluster.IsSpare:
 		if m.Incarnation > 0 && Replaced(m) && (m.W.Chance(500) || !m.W.Chaos && knowsNoVoter(m)) {
@@ -153,7 +153,7 @@ func UseOld(m *cluster.Member) {
 	}
 	m.Shelf = detachDir(m)
 	attachDir(m, m.Old)
-	m.Tell("is started in the data directory that it had before its removal")
+	m.Logf("is started in the data directory that it had before its removal")
 	m.Restart()
 }
 
@@ -168,19 +168,19 @@ func EndOld(m *cluster.Member) {
 	m.Old = detachDir(m)
 	attachDir(m, m.Shelf)
 	m.Shelf, m.Standing = nil, cluster.IsMember
-	m.Tell("is started in its current data directory again")
+	m.Logf("is started in its current data directory again")
 	m.Restart()
 }
 
 // detachDir returns a server's data directory, to be set aside for later use.
-func detachDir(m *cluster.Member) *cluster.OldFolder {
-	MakeRoom(m) // nothing would free its space later
-	contents := cluster.Folder{Snapshot: check.CheckerOf(m.W).SnapshotOf(m), Log: m.Disk.Durable.Clone()}
-	return &cluster.OldFolder{Disk: m.Disk, Identity: m.Identity, Joins: m.Joins, Has: contents}
+func detachDir(m *cluster.Member) *cluster.OldDir {
+	FreeSpace(m) // nothing would free its space later
+	contents := cluster.DirContent{Snapshot: check.CheckerOf(m.W).SnapshotOf(m), Log: m.Disk.Durable.Clone()}
+	return &cluster.OldDir{Disk: m.Disk, Identity: m.Identity, Joins: m.Joins, Has: contents}
 }
 
 // attachDir gives a server a data directory that detachDir returned.
-func attachDir(m *cluster.Member, f *cluster.OldFolder) {
+func attachDir(m *cluster.Member, f *cluster.OldDir) {
 	m.Disk, m.Identity, m.Joins = f.Disk, f.Identity, f.Joins
 }
 

@@ -27,7 +27,7 @@ func scheduleRemoval(w *cluster.World) {
 			return
 		}
 		if m := w.Members[w.Rand.IntN(len(w.Members))]; mayRemove(m) {
-			m.Tell("is to remove the group, and to join it again")
+			m.Logf("is to remove the group, and to join it again")
 			m.Removes, m.Joins = true, m.Joins || w.Chance(500) && mayOmitInitialMembers(m)
 			if m.Up {
 				m.Die(cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
@@ -54,14 +54,14 @@ func mayOmitInitialMembers(m *cluster.Member) bool {
 // configuration that may be in effect or was requested, and none of them may be missing entries that it once had.
 func mayRemove(m *cluster.Member) bool {
 	w, c := m.W, check.CheckerOf(m.W)
-	if m.Identity == (host.Identity{}) || m.Standing == cluster.IsRefused || m.Shelf != nil || m.Wiped {
+	if m.Identity == (host.Identity{}) || m.Standing == cluster.IsRejected || m.Shelf != nil || m.Wiped {
 		return false
 	}
 	others := func(id raft.NodeID) bool { return id != m.ID }
 	for _, o := range w.Members {
 		at, _ := c.ConfigurationOnDisk(o)
 		cannotCampaign := o.Joins && at == 0 && o.Disk.Durable.Last() > 0 // and rejects candidates with shorter logs
-		if o != m && (o.Removes || c.LacksFormer(o) || cannotCampaign) {
+		if o != m && (o.Removes || c.IsBehindLostLog(o) || cannotCampaign) {
 			return false
 		}
 		for _, ch := range Requests.Of(o).Wishes {

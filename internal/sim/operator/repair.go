@@ -15,7 +15,7 @@ func Heal(m *cluster.Member) {
 	for _, f := range m.W.Hooks.Mended {
 		f(m)
 	}
-	MakeRoom(m)
+	FreeSpace(m)
 	m.Disk.SlowUntil, m.SlowMachine, m.StuckUntil = 0, 0, 0
 	m.Resume()
 	EndOld(m)
@@ -23,13 +23,13 @@ func Heal(m *cluster.Member) {
 	m.Restart()
 }
 
-// MakeRoom frees space on a member's full disk.
-func MakeRoom(m *cluster.Member) {
+// FreeSpace frees space on a member's full disk.
+func FreeSpace(m *cluster.Member) {
 	if m.Disk.IsFull {
 		m.Disk.IsFull, m.Disk.NoNames, m.Disk.WasFull = false, false, m.Incarnation
 		m.Disk.FS.SetCapacity(0)
 		freeEmbeddedSpace(m)
-		m.Tell("has free space on its disk again")
+		m.Logf("has free space on its disk again")
 	}
 }
 
@@ -49,8 +49,8 @@ func replaceEmbeddedDisk(m *cluster.Member) {
 
 // LeaveDown records that a member's data directory cannot be repaired. The operator never restarts the member.
 func LeaveDown(m *cluster.Member) {
-	m.Standing, m.Disk.Refuses = cluster.IsRefused, true
-	m.Tell("is left down, because its data directory is corrupt")
+	m.Standing, m.Disk.IsBeyondRepair = cluster.IsRejected, true
+	m.Logf("is left down, because its data directory is corrupt")
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
@@ -59,7 +59,7 @@ func LeaveDown(m *cluster.Member) {
 // Lost returns the members whose data directories are lost or beyond repair, and which are not replaced yet.
 func Lost(w *cluster.World) (ids []raft.NodeID) {
 	for _, m := range w.Members {
-		if (m.Wiped || m.Disk.Refuses) && !Replaced(m) {
+		if (m.Wiped || m.Disk.IsBeyondRepair) && !Replaced(m) {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -84,7 +84,7 @@ func DemandHealed(w *cluster.World) {
 
 func failUnhealed(w *cluster.World) {
 	for _, m := range check.Cluster(w) {
-		if m.Disk.Rotten && !m.Disk.Refuses && w.Failure == nil {
+		if m.Disk.Rotten && !m.Disk.IsBeyondRepair && w.Failure == nil {
 			w.Fail("Liveness", "all faults ended %v ago, and n%d does not heal: %v; %v",
 				cluster.RecoveryMax, m.ID, check.Unhealed(m), m)
 		}
@@ -113,7 +113,7 @@ func SettleMembers(w *cluster.World) {
 		w.Run(w.Now+time.Second, settled)
 	}
 	for _, m := range w.Members {
-		if m.Disk.Rotten && !m.Disk.Refuses && w.Failure == nil { // it was removed, and has no peers any more
+		if m.Disk.Rotten && !m.Disk.IsBeyondRepair && w.Failure == nil { // it was removed, and has no peers any more
 			LeaveDown(m)
 		}
 	}

@@ -22,14 +22,14 @@ func Stops(m *cluster.Member, err error) bool {
 		if !m.Wiped {
 			m.W.Fail("Identity", "n%d is reported as replaced, but its data directory was not lost: %v", m.ID, err)
 		}
-		m.Standing = cluster.IsRefused
-		m.W.Report.Refusals++
+		m.Standing = cluster.IsRejected
+		m.W.Report.Rejections++
 	case errors.Is(err, host.ErrRemoved):
 		handleRemoved(m)
 	default:
 		return false
 	}
-	m.Tell("stops: %v", err)
+	m.Logf("stops: %v", err)
 	m.Die(cluster.Death{})
 	return true
 }
@@ -54,7 +54,7 @@ func handleRemoved(m *cluster.Member) {
 		w.After(w.Knobs.ElectionTimeout(), func() { startMember(m) })
 	}
 	w.Report.Removals++
-	w.ReachIf(record.OldRefused, m.Shelf != nil)
+	w.ReachIf(record.OldRejected, m.Shelf != nil)
 }
 
 // startMember restarts a server that was notified that it is not a member, if it is one. The peer that said so did not
@@ -72,7 +72,7 @@ func handleRejoinRejected(m *cluster.Member) bool {
 	if m.Shelf == nil && !m.Recycled {
 		return false
 	}
-	m.W.ReachIf(record.OldRefused, m.Shelf != nil)
+	m.W.ReachIf(record.OldRejected, m.Shelf != nil)
 	m.Die(cluster.Death{})
 	if m.Shelf == nil && !m.W.Chaos {
 		m.W.After(m.W.Knobs.ElectionTimeout(), m.Restart)

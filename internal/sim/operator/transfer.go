@@ -23,15 +23,15 @@ func Transfer(m *cluster.Member, to raft.NodeID) *transferRequest {
 		wasLeader: m.Group.Status().Role == raft.Leader}
 	m.W.Report.Transfers++
 	m.W.Strikes(plan.FaultTransfer, m)
-	m.Tell("is asked to transfer leadership to n%d", to)
-	Requests.Of(m).Handovers = append(Requests.Of(m).Handovers, h)
+	m.Logf("is asked to transfer leadership to n%d", to)
+	Requests.Of(m).TransferRequests = append(Requests.Of(m).TransferRequests, h)
 	m.Wake()
 	return h
 }
 
 // FollowTransfers polls a member's transfer requests. It checks those that have completed, and fails on overdue ones.
 func FollowTransfers(m *cluster.Member) {
-	Requests.Of(m).Handovers = slices.DeleteFunc(Requests.Of(m).Handovers, func(h *transferRequest) bool {
+	Requests.Of(m).TransferRequests = slices.DeleteFunc(Requests.Of(m).TransferRequests, func(h *transferRequest) bool {
 		if !cluster.IsClosed(h.Done()) {
 			if limit := uint64(2*m.W.Knobs.Raft.ElectionTicks + 10); m.Ticks-h.startTick > limit {
 				m.W.Fail("Liveness", "n%d began a leadership transfer to n%d %d ticks ago, which is still pending: %v",
@@ -39,7 +39,7 @@ func FollowTransfers(m *cluster.Member) {
 			}
 			return false
 		}
-		m.Tell("ends the transfer to n%d: %v", h.to, h.Err())
+		m.Logf("ends the transfer to n%d: %v", h.to, h.Err())
 		switch err := h.Err(); {
 		case err == nil:
 			m.W.Report.TransfersDone++

@@ -58,7 +58,7 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 	k.drawDisks(o, embedder)
 	k.drawIndependentFaults(o)
 	k.drawMonotonic(o)
-	k.drawSoleKeeper(o)
+	k.drawKeepsAlone(o)
 	k.Drawn = k.Faults
 	k.setWorkload(o.Workload)
 	switch o.Workload {
@@ -99,8 +99,8 @@ func (k *Knobs) drawMonotonic(o Options) {
 
 // drawQuiescence makes the group quiesce whenever it can. It uses its own random stream.
 func (k *Knobs) drawQuiescence(o Options) {
-	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfSleep)))
-	k.Sleep = loop.Pick(r, Tick, Tick, 5*Tick, k.ElectionTimeout())
+	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfQuiescence)))
+	k.QuiesceAfter = loop.Pick(r, Tick, Tick, 5*Tick, k.ElectionTimeout())
 	k.Clients, k.SessionClients = 1+r.IntN(3), loop.Pick(r, 0, 0, 1)
 	k.Think = loop.Pick(r, time.Second, 10*time.Second, 40*time.Second)
 	k.Raft.FirstLeader = raft.NodeID(loop.Pick(r, 0, 1, k.Members))
@@ -156,9 +156,9 @@ func (k *Knobs) drawReplicas(o Options, embedder bool) {
 	}
 }
 
-// drawSoleKeeper draws whether durable state machines have KeepsAlone, from its own random stream.
-func (k *Knobs) drawSoleKeeper(o Options) {
-	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofSoleKeepers)))
+// drawKeepsAlone draws whether durable state machines have KeepsAlone, from its own random stream.
+func (k *Knobs) drawKeepsAlone(o Options) {
+	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofKeepsAlone)))
 	if k.Keeps && r.IntN(3) == 0 {
 		k.Alone = Alone{
 			Yes: true, From: loop.Pick(r, 0, loop.Between(r, 0, k.Duration/2)),
@@ -170,10 +170,10 @@ func (k *Knobs) drawSoleKeeper(o Options) {
 // drawSessions draws the session limits, which are tiny in most runs.
 func drawSessions(r *rand.Rand) (sessionClients int, l host.SessionLimits) {
 	return loop.Pick(r, 0, 1, 2, 4, 6), host.SessionLimits{
-		SessionsMax:    loop.Pick[uint32](r, 1, 3, 6, 0),
-		OpenMax:        loop.Pick[uint32](r, 1, 2, 0),
-		AnswersMax:     loop.Pick[uint32](r, 3, 6, 0),
-		AnswerBytesMax: loop.Pick[uint64](r, 300, 1000, 0, 0),
+		SessionsMax:      loop.Pick[uint32](r, 1, 3, 6, 0),
+		OpenMax:          loop.Pick[uint32](r, 1, 2, 0),
+		ResponsesMax:     loop.Pick[uint32](r, 3, 6, 0),
+		ResponseBytesMax: loop.Pick[uint64](r, 300, 1000, 0, 0),
 	}
 }
 

@@ -27,7 +27,7 @@ type Knobs struct {
 	AutoTransfer bool // as in host.Config
 
 	RemovalEvery  time.Duration // mean interval at which a host removes and rejoins the group; 0: never
-	Sleep         time.Duration // as in host.Config
+	QuiesceAfter  time.Duration // as in host.Config
 	Raft          raft.Config   // without ID, Epoch and Rand, which the host sets
 	SegmentBytes  int64
 	SpareSegments int

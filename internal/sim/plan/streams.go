@@ -27,19 +27,19 @@ const (
 	OfStarts
 	OfRotRead
 	OfEmbeddedDisks
-	OfEmbeddedRoom
+	OfEmbeddedSpace
 	OfEmbeddedCall
 	OfEmbeddedRot
 	OfLongReads
-	OfRefused
+	OfRejected
 	OfMoves
 	OfMonotonic
 	OfSurvivors
 	OfCompanions
 	ofItself // for new faults: their draws affect nothing else, so seeds without them keep their runs
-	ofSoleKeepers
+	ofKeepsAlone
 	OfBackups
-	OfSleep
+	OfQuiescence
 	OfRemovals
 	OfHands
 	OfEmbeddedErrors

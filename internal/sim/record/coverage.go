@@ -70,26 +70,26 @@ const (
 	LeaseOfDeposed
 	StaleLease
 	VotesAgain
-	OldRefused
+	OldRejected
 	GivenUpInside
-	LeaderVouchedFor
+	LeaderConfirmed
 	LeaderLetIn
 	KeptBeyond
 	KeptBehind
 	KeptTorn
 	FullStops
-	FullRefused
+	FullAtStart
 	FullCreate
 	FullRename
 	FullSyncDir
 	FullMkdir
 	KeptRotten
 	KeptRottenBehind
-	ReadRefused
+	ReadAtStart
 	ReadStops
 	ReadOfSnapshot
 	LateCopy
-	LateRefusal
+	LateRejection
 	WakesFresh
 	RotHarmless
 	RotInLog
@@ -98,7 +98,7 @@ const (
 	RotRead
 	RotInPart
 	LostFile
-	RotRefused
+	RotAtStart
 	RotStops
 	Ruined
 	LeadsBridge
@@ -109,7 +109,7 @@ const (
 	LeadsLongest
 	LeadsOverOutdated
 	GoesOnChanging
-	StrangerIsTold
+	RemovedIsNotified
 	LateVoterVotes
 	GoesOnAsBefore
 	LeaseAttacked
@@ -125,19 +125,19 @@ const (
 	LearnerLed
 	LedInTurn
 	OldWhileLeaving
-	ToldLate
+	NotifiedLate
 	OldConnected
 	OldMajorityGoesOn
 	ReadsAlone
-	RefusedStays
+	RejectedStays
 	MovedAndListed
 	OlderThanShown
 	// These occur in runs in which the group quiesces.
-	Sleeps
+	Quiesces
 	WakesForLeader
-	SleepsWithout
+	QuiescesWithout
 	// These occur in runs in which hosts remove the group and rejoin it.
-	LacksFormerLog
+	BehindLostLog
 	VotesWithoutLog
 	states
 )
@@ -189,25 +189,25 @@ var stateNames = [states]string{
 	LeaseOfDeposed:    "a lease read on a deposed leader",
 	StaleLease:        "a stale lease read after a clock has jumped too far",
 	VotesAgain:        "a vote of a member that was removed and has rejoined with an empty directory",
-	OldRefused:        "the old directory of a removed member, rejected because it has rejoined with another one",
+	OldRejected:       "the old directory of a removed member, rejected because it has rejoined with another one",
 	GivenUpInside:     "a caller that gives up while its command of an earlier term is being applied",
-	LeaderVouchedFor:  "a candidate told the leader's data directory",
+	LeaderConfirmed:   "a candidate told the leader's data directory",
 	LeaderLetIn:       "a leader that rejoined with another directory, admitted because a voter vouches for it",
 	KeptBeyond:        "a state machine that has persisted more than the newest snapshot has",
 	KeptBehind:        "a state machine that has persisted less than the newest snapshot has",
 	KeptTorn:          "a state machine's own journal with a torn tail",
 	FullStops:         "a member that stops on a full disk",
-	FullRefused:       "a start that fails on a full disk",
+	FullAtStart:       "a start that fails on a full disk",
 	FullCreate:        "a file that cannot be created on a full disk",
 	FullRename:        "a file that cannot be renamed on a full disk",
 	FullSyncDir:       "a directory that cannot be synced on a full disk",
 	FullMkdir:         "a directory that cannot be created on a full disk",
 	KeptRotten:        "a state machine's own journal that has lost synced data to corruption",
 	KeptRottenBehind:  "a state machine's own journal that corruption has put behind the newest snapshot",
-	ReadRefused:       "a read error at startup",
+	ReadAtStart:       "a read error at startup",
 	ReadStops:         "a read error in the log, or in a snapshot being restored",
 	ReadOfSnapshot:    "a read error in a snapshot being sent",
-	LateRefusal:       "a rejection from an earlier term while the rejected commands are being resubmitted",
+	LateRejection:     "a rejection from an earlier term while the rejected commands are being resubmitted",
 	LateCopy:          "a late duplicate of a session's command whose response is no longer needed",
 	WakesFresh:        "a suspended host that resumes and gets a read that its stale state could serve",
 	RotHarmless:       "corruption of unused bytes",
@@ -217,7 +217,7 @@ var stateNames = [states]string{
 	RotRead:           "corruption in an entry that is being read back",
 	RotInPart:         "corruption in a snapshot that is being received",
 	LostFile:          "a missing segment or snapshot that is needed",
-	RotRefused:        "a start that fails on corruption",
+	RotAtStart:        "a start that fails on corruption",
 	RotStops:          "a member that stops because it reads corrupt data",
 	Ruined:            "corruption in more members than the cluster can lose",
 	LeadsBridge:       "a leader in a lasting partition into two halves with a bridge",
@@ -229,17 +229,17 @@ var stateNames = [states]string{
 	LeadsOverOutdated: "a leader elected while messages of earlier terms arrive again and again",
 	GoesOnChanging:    "a membership change that proceeds with the fewest possible servers",
 	LeadsSlowDisks:    "a leader elected while each write takes almost an election timeout",
-	StrangerIsTold:    "a server with a long log that learns that it was removed while it was down",
+	RemovedIsNotified: "a server with a long log that learns that it was removed while it was down",
 	LateVoterVotes:    "a leader elected by a server that was promoted and does not know it",
 	LearnerLed:        "a learner that was down, led by a member whose disk was replaced meanwhile",
 	LedInTurn:         "a member that was down, led in turn by two whose disks were replaced meanwhile",
 	OldWhileLeaving: "an old directory that is started while a member leaves and does not know that this is " +
 		"committed",
-	ToldLate:          "a member that learns of its removal after it has been added again",
+	NotifiedLate:      "a member that learns of its removal after it has been added again",
 	OldConnected:      "a member connected to an old directory that learns of the new one from an uninformed leader",
 	OldMajorityGoesOn: "a leader that steps down because it reaches only the new voters of a joint configuration",
 	ReadsAlone:        "a leader that removes all other members while it serves reads",
-	RefusedStays:      "a late duplicate of a change that was rejected, and could start now",
+	RejectedStays:     "a late duplicate of a change that was rejected, and could start now",
 	MovedAndListed:    "members that have moved are listed at their new addresses",
 	OlderThanShown:    "a monotonic read on a restarted member that is behind what it has returned before",
 	GoesOnAsBefore:    "a member that rejoins with its original directory after an abandoned replacement",
@@ -253,10 +253,10 @@ var stateNames = [states]string{
 		" and reaches a quorum of only the new ones",
 	HearsOfTheFirst: "a member that learns of an election when the next one is over, and waits to read",
 	FollowsAgain:    "a follower that doubts its leader, and comes back to it in the same term",
-	Sleeps:          "a quiescent group that sends nothing",
+	Quiesces:        "a quiescent group that sends nothing",
 	WakesForLeader:  "a quiescent group that loses its leader, and elects another one",
-	SleepsWithout:   "a group that quiesces without a member that is down, and wakes when that member is back",
-	LacksFormerLog:  "a member whose host has removed the group, and that comes back without its log",
+	QuiescesWithout: "a group that quiesces without a member that is down, and wakes when that member is back",
+	BehindLostLog:   "a member whose host has removed the group, and that comes back without its log",
 	VotesWithoutLog: "a vote of such a member before it has caught up",
 }
 
@@ -390,10 +390,10 @@ const runsMany = 10 * runsUsual
 // rareStates says how many runs must reach the states that are rare. For figure 3.7 d there is also a transcript,
 // which plays it step by step: raft/testdata/fig3.7_old_term_not_committed_by_counting.txt.
 var rareStates = map[State]int{
-	Sleeps:             runsElsewhere,
+	Quiesces:           runsElsewhere,
 	WakesForLeader:     runsElsewhere,
-	SleepsWithout:      runsElsewhere,
-	LacksFormerLog:     runsElsewhere,
+	QuiescesWithout:    runsElsewhere,
+	BehindLostLog:      runsElsewhere,
 	VotesWithoutLog:    runsElsewhere,
 	TornHole:           runsMany,
 	JointByAnother:     runsMany,
@@ -403,7 +403,7 @@ var rareStates = map[State]int{
 	FullMkdir:          runsMany,
 	StaleLease:         runsMany,
 	DeposedWakes:       runsMany,
-	OldRefused:         runsMany,
+	OldRejected:        runsMany,
 	VotesAgain:         runsMany,
 	JointLeaseAttacked: runsMany,
 	HearsOfTheFirst:    runsMany,

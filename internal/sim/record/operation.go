@@ -19,8 +19,8 @@ const (
 	OutcomeUnknown Outcome = iota
 	// OutcomeApplied says that a write took effect, or that a read returned Value.
 	OutcomeApplied
-	// OutcomeRefused says that a write was rejected: it took no effect and never will.
-	OutcomeRefused
+	// OutcomeRejected says that a write was rejected: it took no effect and never will.
+	OutcomeRejected
 )
 
 func (o Outcome) String() string { return [...]string{"unknown", "applied", "refused"}[o] }
@@ -131,7 +131,7 @@ func reason(err error) string {
 
 // isNoOp reports whether a call was rejected, or is a read that ended without a response.
 func (op *Call) isNoOp() bool {
-	return op.Outcome == OutcomeRefused || op.Ended && !op.Write && op.Outcome != OutcomeApplied
+	return op.Outcome == OutcomeRejected || op.Ended && !op.Write && op.Outcome != OutcomeApplied
 }
 
 // kind names the kind of a call in one word.

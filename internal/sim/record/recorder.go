@@ -32,8 +32,8 @@ func NewRecorder(l *loop.Loop, o plan.Options) *Recorder {
 	return &Recorder{Loop: l, Options: o, Report: Report{Events: make(map[raft.EventKind]int)}}
 }
 
-// Begin writes the trace header.
-func (r *Recorder) Begin(k *plan.Knobs) {
+// WriteHeader writes the trace header.
+func (r *Recorder) WriteHeader(k *plan.Knobs) {
 	if r.Options.Trace != nil || r.Options.Story != nil {
 		r.Lines = newTraceWriter(r.Options, r.Servers, k)
 	}
@@ -53,11 +53,11 @@ func (r *Recorder) Fail(property, format string, args ...any) {
 		At: r.Now, Step: r.Steps, About: SubjectOf(args),
 	}
 	r.Halted = true
-	r.Tell("FAILED: %s: %s", r.Failure.Property, r.Failure.Detail)
+	r.Logf("FAILED: %s: %s", r.Failure.Property, r.Failure.Detail)
 	r.Record(TraceLine{Kind: TraceFailed, What: r.Failure.Property, Text: r.Failure.Detail})
 	if r.Story != nil {
 		for _, id := range r.Servers {
-			r.Tell("%s", r.Describe(id))
+			r.Logf("%s", r.Describe(id))
 		}
 	}
 }

@@ -18,9 +18,9 @@ type Report struct {
 	Recovery time.Duration // how long the healed cluster took to recover
 
 	Counts
-	// LackedRoom counts the out-of-space errors of an application's state machines, and NoticedRot the corruptions that
-	// they detected.
-	LackedRoom, NoticedRot int
+	// LackedSpace counts the out-of-space errors of an application's state machines, and NoticedRot the corruptions
+	// that they detected.
+	LackedSpace, NoticedRot int
 	// DiskErrorsOfMachines counts the disk failures during calls of an application's state machines.
 	DiskErrorsOfMachines int
 
@@ -36,50 +36,50 @@ type Report struct {
 
 // Counts counts the events of a run.
 type Counts struct {
-	Faults, Turns              int // injected faults; client turns
-	Starts, PowerCuts, Kills   int
-	DeathsInside               int // crashes in the middle of a step
-	Partitions, Pauses         int
-	Usurpations                int // leaders that were kept from learning of the next one
-	Suspensions                int // pauses that also stopped the clock
-	DiskErrors, Audits         int
-	Stalls, DeathsStuck        int // disk stalls; crashes during a stall
-	Handovers                  int // leadership transfers forced by a stalled disk
-	Messages, Lost, Duplicated int
-	Saves, Loads               int
-	Committed, Applied         int
-	Forwards, ForwardRefusals  int
-	Writes, Refused, Unknown   int
-	Sessions, SessionsExpired  int // sessions started; attempts of commands whose session had expired
-	Tries                      int // attempts of session commands
-	AnsweredAgain              int // attempts of a command that had already been applied
-	AnsweredFromSnapshots      int // of these, those whose cached response came from a snapshot
-	AnswersLost                int // cached responses evicted for lack of space
-	Reads, ReadsUnanswered     int
-	Snapshots, Compactions     int // snapshots taken; log compactions
-	Streams, StreamsResumed    int // snapshot transfers; those that resumed a partial one
-	Chunks, Restores           int
-	StartsBehind               int // starts with a log that starts after a snapshot
-	ResetsAtStart              int // starts with a snapshot that was newer than the log
-	SnapshotErrors             int // disk errors that do not stop the member
-	ReadErrors                 int // failed disk reads
-	Full                       int // disks with little free space
-	Rots                       int // corruptions of synced bytes
-	ChunksLost                 int // dropped on purpose in a healed cluster
-	Transfers                  int // leadership transfers requested
-	TransfersDone              int
-	TransfersFailed            int
-	Changes, ChangesDone       int // membership changes requested; completed
-	Recycled                   int // members that rejoined with an empty directory
-	LostStates                 int // starts of state machines that had lost the only copy of their state
-	Survivors                  int // disaster recoveries from a copy of one member's disk
-	Backups, Restored          int // backups of running members; and clusters that were bootstrapped from one
+	Faults, Turns               int // injected faults; client turns
+	Starts, PowerCuts, Kills    int
+	DeathsInside                int // crashes in the middle of a step
+	Partitions, Pauses          int
+	Usurpations                 int // leaders that were kept from learning of the next one
+	Suspensions                 int // pauses that also stopped the clock
+	DiskErrors, Audits          int
+	Stalls, DeathsStuck         int // disk stalls; crashes during a stall
+	StallTransfers              int // leadership transfers forced by a stalled disk
+	Messages, Lost, Duplicated  int
+	Saves, Loads                int
+	Committed, Applied          int
+	Forwards, ForwardRejections int
+	Writes, Rejected, Unknown   int
+	Sessions, SessionsExpired   int // sessions started; attempts of commands whose session had expired
+	Tries                       int // attempts of session commands
+	RespondedAgain              int // attempts of a command that had already been applied
+	RespondedFromSnapshots      int // of these, those whose cached response came from a snapshot
+	ResponsesLost               int // cached responses evicted for lack of space
+	Reads, ReadsUnserved        int
+	Snapshots, Compactions      int // snapshots taken; log compactions
+	Streams, StreamsResumed     int // snapshot transfers; those that resumed a partial one
+	Chunks, Restores            int
+	StartsBehind                int // starts with a log that starts after a snapshot
+	ResetsAtStart               int // starts with a snapshot that was newer than the log
+	SnapshotErrors              int // disk errors that do not stop the member
+	ReadErrors                  int // failed disk reads
+	Full                        int // disks with little free space
+	Rots                        int // corruptions of synced bytes
+	ChunksLost                  int // dropped on purpose in a healed cluster
+	Transfers                   int // leadership transfers requested
+	TransfersDone               int
+	TransfersFailed             int
+	Changes, ChangesDone        int // membership changes requested; completed
+	Recycled                    int // members that rejoined with an empty directory
+	LostStates                  int // starts of state machines that had lost the only copy of their state
+	Survivors                   int // disaster recoveries from a copy of one member's disk
+	Backups, Restored           int // backups of running members; and clusters that were bootstrapped from one
 	// Removals are members that stopped because they were removed, Wipes are data directories that were lost, and
-	// Refusals are members that stopped because the others reject their directory.
-	Removals, Wipes, Refusals int
-	ReadsUnderLease           int // reads served under a lease
-	ReadsNotOld               int // bounded-staleness reads served because an earlier confirmation was recent enough
-	ReadsOfDeposed            int // reads started on a deposed leader after a later leader had committed
+	// Rejections are members that stopped because the others reject their directory.
+	Removals, Wipes, Rejections int
+	ReadsUnderLease             int // reads served under a lease
+	ReadsNotOld                 int // bounded-staleness reads served because an earlier confirmation was recent enough
+	ReadsOfDeposed              int // reads started on a deposed leader after a later leader had committed
 }
 
 // Violation says which property was violated, and how to reproduce that.
@@ -107,7 +107,7 @@ type Condition uint8
 const (
 	Leads     Condition = iota
 	Deposed             // it considers itself the leader, but a later term has one
-	HandsOver           // it leads, and a transfer is in progress
+	Transfers           // it leads, and a transfer is in progress
 	Follows
 	Learns
 	Stands // it campaigns, or knows no leader
@@ -125,7 +125,7 @@ func (p Condition) String() string {
 }
 
 // ReadCount counts the outcomes of the reads of one consistency level, at members in one condition.
-type ReadCount struct{ Asked, Answered int }
+type ReadCount struct{ Asked, Responded int }
 
 // ReadCounts are the counts of all levels and conditions.
 type ReadCounts [plan.Levels][conditions]ReadCount
@@ -135,7 +135,7 @@ func (c *ReadCounts) Add(more *ReadCounts) {
 	for l := range c {
 		for p := range c[l] {
 			c[l][p].Asked += more[l][p].Asked
-			c[l][p].Answered += more[l][p].Answered
+			c[l][p].Responded += more[l][p].Responded
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (c *ReadCounts) String() (s string) {
 	for l := range c {
 		s += fmt.Sprintf("\n\t%v:", plan.Level(l))
 		for p, n := range c[l] {
-			s += fmt.Sprintf(" %v %d/%d,", Condition(p), n.Answered, n.Asked)
+			s += fmt.Sprintf(" %v %d/%d,", Condition(p), n.Responded, n.Asked)
 		}
 	}
 	return s

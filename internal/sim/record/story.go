@@ -27,15 +27,15 @@ type storyLine struct {
 	repeat bool // the line repeats a recent one
 }
 
-// Tell adds a line to the story.
-func (r *Recorder) Tell(format string, args ...any) {
+// Logf adds a line to the story.
+func (r *Recorder) Logf(format string, args ...any) {
 	if r.Story != nil {
 		r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// TellCall adds a line for the start or the end of a call.
-func (r *Recorder) TellCall(op *Call, ends bool) {
+// LogCall adds a line for the start or the end of a call.
+func (r *Recorder) LogCall(op *Call, ends bool) {
 	if r.Story == nil {
 		return
 	}
@@ -46,9 +46,9 @@ func (r *Recorder) TellCall(op *Call, ends bool) {
 	r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: text, op: op, ends: ends})
 }
 
-// TellMessage adds a line for a message that arrives. If how is not empty, it says what happened to the message
+// LogMessage adds a line for a message that arrives. If how is not empty, it says what happened to the message
 // instead.
-func (r *Recorder) TellMessage(how string, from, to raft.NodeID, m raft.Message) {
+func (r *Recorder) LogMessage(how string, from, to raft.NodeID, m raft.Message) {
 	if r.Story == nil {
 		return
 	}
@@ -69,8 +69,8 @@ func (r *Recorder) TellMessage(how string, from, to raft.NodeID, m raft.Message)
 	r.Story.lines = append(r.Story.lines, storyLine{at: r.Now, text: line, repeat: repeat})
 }
 
-// TellEvent adds a line for an event of a member's Raft core.
-func (r *Recorder) TellEvent(id raft.NodeID, e raft.Event) {
+// LogEvent adds a line for an event of a member's Raft core.
+func (r *Recorder) LogEvent(id raft.NodeID, e raft.Event) {
 	if r.Story == nil {
 		return
 	}
@@ -111,9 +111,9 @@ const notationShort = "Repeated events such as heartbeats are omitted, and rejec
 // lines, so those in the middle are omitted.
 const storyMax = 6000
 
-// TellStory writes the story, starting with the summary of a failure. replay and dashes form the command that
+// WriteStory writes the story, starting with the summary of a failure. replay and dashes form the command that
 // reproduces the run: see Options.Flags.
-func (r *Recorder) TellStory(replay, dashes string) {
+func (r *Recorder) WriteStory(replay, dashes string) {
 	if r.Story == nil {
 		return
 	}

@@ -22,35 +22,35 @@ func TestFold(t *testing.T) {
 	put := func(client int, m raft.NodeID) *Call {
 		value++
 		op := &Call{Operation: Operation{Client: client, Member: m, Key: 1, Write: true, Value: value}}
-		w.TellCall(op, false)
+		w.LogCall(op, false)
 		return op
 	}
 	end := func(op *Call, o Outcome, err error) {
 		op.Ended, op.Outcome, op.Err, op.Index = true, o, err, raft.Index(op.Value)
-		w.TellCall(op, true)
+		w.LogCall(op, true)
 	}
 	rejection := fmt.Errorf("%w: %w", host.ErrNotCommitted, host.ErrNoLeader)
 	beat := raft.AppendEntries{Term: 1, PrevLogIndex: 3, PrevLogTerm: 1}
 	at(1)
 	a, b := put(8, 2), put(8, 2)
 	at(2)
-	end(a, OutcomeRefused, rejection)
-	end(b, OutcomeRefused, rejection)
+	end(a, OutcomeRejected, rejection)
+	end(b, OutcomeRejected, rejection)
 	at(3)
 	g := put(7, 2)
 	c := put(7, 2)
-	end(c, OutcomeRefused, rejection)
-	w.TellMessage("", 1, 2, beat)
-	w.TellMessage("", 1, 3, beat)
-	w.TellMessage("", 1, 2, beat)
-	w.TellEvent(1, raft.Event{Kind: raft.EventProbing, Node: 3, Index: 4})
-	w.TellEvent(1, raft.Event{Kind: raft.EventProbing, Node: 3, Index: 4})
+	end(c, OutcomeRejected, rejection)
+	w.LogMessage("", 1, 2, beat)
+	w.LogMessage("", 1, 3, beat)
+	w.LogMessage("", 1, 2, beat)
+	w.LogEvent(1, raft.Event{Kind: raft.EventProbing, Node: 3, Index: 4})
+	w.LogEvent(1, raft.Event{Kind: raft.EventProbing, Node: 3, Index: 4})
 	d, e, f := put(8, 1), put(8, 1), put(8, 1)
 	at(4)
 	end(d, OutcomeApplied, nil)
 	end(e, OutcomeApplied, nil)
-	w.Tell("n1 starts")
-	end(g, OutcomeRefused, rejection)
+	w.Logf("n1 starts")
+	end(g, OutcomeRejected, rejection)
 	end(f, OutcomeUnknown, host.ErrUnknownOutcome)
 	lines = w.Story.lines
 	var got []string
@@ -81,9 +81,9 @@ func TestStoryEnds(t *testing.T) {
 	w := NewRecorder(loop.NewLoop(1), plan.Options{Story: &b})
 	w.Story = &story{last: make(map[string][]string)}
 	for i := range 3 * storyMax {
-		w.Tell("line %d", i)
+		w.Logf("line %d", i)
 	}
-	w.TellStory("seed ", "-")
+	w.WriteStory("seed ", "-")
 	first, last := "line 0\n", fmt.Sprintf("line %d\n", 3*storyMax-1)
 	gap := fmt.Sprintf("... %d lines omitted", 2*storyMax)
 	if n := strings.Count(b.String(), "\n"); n > storyMax+20 || !strings.Contains(b.String(), first) ||
@@ -92,7 +92,7 @@ func TestStoryEnds(t *testing.T) {
 	}
 	b.Reset()
 	w.Story.all = true
-	if w.TellStory("seed ", "-"); strings.Count(b.String(), "\n") < 3*storyMax {
+	if w.WriteStory("seed ", "-"); strings.Count(b.String(), "\n") < 3*storyMax {
 		t.Error("lines are omitted despite All")
 	}
 }

@@ -88,7 +88,7 @@ func demandReads(w *cluster.World) {
 			op := client.ClientsOf(w).Read(-1, m, 0, ask)
 			op.Patient = true
 			reads = append(reads, op)
-			client.ClientsOf(w).Begin(op)
+			client.ClientsOf(w).Register(op)
 		}
 	}
 	completed := func() bool {
@@ -117,7 +117,7 @@ func demandForwarding(w *cluster.World) {
 	before := w.Leader().Group.Status()
 	waiting := each * len(check.Cluster(w))
 	dropOnSend(w, halfOfForwards(w))
-	w.Tell("half of the forwarding messages are dropped")
+	w.Logf("half of the forwarding messages are dropped")
 	for _, m := range check.Cluster(w) {
 		for range each {
 			client.Probe(w, m, true, func() bool { return false }, func() { waiting-- })

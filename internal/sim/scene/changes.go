@@ -91,7 +91,7 @@ func loseDuringChange(w *cluster.World, leader *cluster.Member) {
 			m.Die(cluster.Death{})
 		}
 	}
-	w.Tell("n%d is cut off, and these servers are lost: %v", leader.ID, gone)
+	w.Logf("n%d is cut off, and these servers are lost: %v", leader.ID, gone)
 	if w.Chance(300) {
 		leader.Die(cluster.Death{})
 	}
@@ -263,7 +263,7 @@ func electWith(w *cluster.World, late, leader *cluster.Member, others []*cluster
 	_, own := check.CheckerOf(w).ConfigurationOnDisk(late)
 	withoutLate := func(id raft.NodeID) bool { return id != late.ID && !gone[id] }
 	needed := !own.IsVoter(late.ID) && !cluster.Enough(latest, withoutLate)
-	w.Tell("these servers are lost: %v; n%d is a voter, and knows it: %v", gone, late.ID, own.IsVoter(late.ID))
+	w.Logf("these servers are lost: %v; n%d is a voter, and knows it: %v", gone, late.ID, own.IsVoter(late.ID))
 	if served := serveClients(w, rest, w.Patience()); w.Failure == nil && !served {
 		w.Fail("Liveness", "without %v the servers are a quorum in every configuration, but serve no clients for %v;"+
 			" n%d was made a voter, and knows it: %v; %v",
@@ -290,7 +290,7 @@ func demandRejectionIsFinal(w *cluster.World) {
 	want := []raft.Member{{ID: leader.ID, Suffrage: raft.Voter}, {ID: silent.ID, Suffrage: raft.Voter}}
 	operator.WishFor(follower, want, false, 0)
 	change := operator.Requests.Of(follower).Wishes[len(operator.Requests.Of(follower).Wishes)-1].ID
-	rejected := func() bool { return check.CheckerOf(w).Configurations.Refused[change] }
+	rejected := func() bool { return check.CheckerOf(w).Configurations.Rejected[change] }
 	w.Run(w.Now+w.Patience()/10, rejected)
 	duplicate, term := requestFor(w.Network, leader, change), leader.Group.Status().Term
 	w.Network.Heal()
@@ -298,10 +298,10 @@ func demandRejectionIsFinal(w *cluster.World) {
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the leader hears from the silent voter, too
 	s := leader.Group.Status()
 	if w.Failure == nil && rejected() && duplicate != nil && s.Role == raft.Leader && s.Term == term {
-		w.Tell("a duplicate of the rejected change arrives at n%d, which reaches n%d again", leader.ID, silent.ID)
+		w.Logf("a duplicate of the rejected change arrives at n%d, which reaches n%d again", leader.ID, silent.ID)
 		w.Network.Arrive(*duplicate, leader.ID)
 		w.Run(w.Now+3*w.Knobs.ElectionTimeout(), nil)
-		w.ReachIf(record.RefusedStays, w.Failure == nil)
+		w.ReachIf(record.RejectedStays, w.Failure == nil)
 	}
 	endChange(w)
 }
@@ -331,7 +331,7 @@ func demandOldMajority(w *cluster.World) {
 	if shrinkToLeader(w, leader, started) {
 		w.Network.LeaveAlone(leader)
 		w.Network.SeveredAt = w.Now // drop the change, which is in flight to voters that must not receive it
-		w.Tell("n%d is a majority of the new voters, and hears none of the old ones; %v", leader.ID, w.Network)
+		w.Logf("n%d is a majority of the new voters, and hears none of the old ones; %v", leader.ID, w.Network)
 		expectStepDown(w, leader)
 		if w.Failure == nil {
 			w.Reach(record.OldMajorityGoesOn)
@@ -348,7 +348,7 @@ func demandAlone(w *cluster.World) {
 	var read func()
 	read = func() {
 		if reading && leader.Up && w.Knobs.ReadPart > 0 {
-			client.ClientsOf(w).Begin(client.ClientsOf(w).Read(-1, leader, 0, check.Ask{Level: plan.Linearizable}))
+			client.ClientsOf(w).Register(client.ClientsOf(w).Read(-1, leader, 0, check.Ask{Level: plan.Linearizable}))
 			w.After(5*time.Millisecond, read)
 		}
 	}
@@ -356,7 +356,7 @@ func demandAlone(w *cluster.World) {
 	if alone := shrinkToLeader(w, leader, func(c raft.ConfigurationAt) bool { return len(c.Members) == 1 }); alone {
 		w.Network.LeaveAlone(leader)
 		w.Network.SeveredAt = w.Now // no more responses arrive
-		w.Tell("n%d is all that is left", leader.ID)
+		w.Logf("n%d is all that is left", leader.ID)
 		w.Reach(record.ReadsAlone)
 	}
 	reading = false

@@ -35,7 +35,7 @@ func demandComeback(w *cluster.World) {
 
 // removeLost stops a member whose disk was lost, and removes it from the configuration.
 func removeLost(w *cluster.World, m *cluster.Member) {
-	m.Tell("loses its disk, and is to be replaced under its id")
+	m.Logf("loses its disk, and is to be replaced under its id")
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
@@ -106,7 +106,7 @@ func demandAbandonedReplacement(w *cluster.World) {
 	dropOnArrival(w, func(_ cluster.Packet, to raft.NodeID, _ raft.Message) bool { return to == m.ID })
 	op := client.ClientsOf(w).Write(-1, m, 0)
 	op.Patient = true
-	client.ClientsOf(w).Begin(op)
+	client.ClientsOf(w).Register(op)
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return leader.Group.Status().LastIndex > last })
 	w.Network.LeaveAlone(m)
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // messages in flight arrive
@@ -114,7 +114,7 @@ func demandAbandonedReplacement(w *cluster.World) {
 	leaveOut := func(want []raft.Member) []raft.Member { return operator.LeftOut(m, want) }
 	demandMembers(w, leaveOut)
 	other := w.Rand.Uint64() | 1
-	w.Tell("n%d is added with data directory %x", m.ID, other)
+	w.Logf("n%d is added with data directory %x", m.ID, other)
 	if addWithDir(w, own, m, 0) {
 		leader.Host.Admit(m.ID, other)
 		leader.Wake()

@@ -94,7 +94,7 @@ func writeUntil(w *cluster.World, m *cluster.Member, bytesMax int64, done func()
 			}
 			w.After(delay, next)
 		}
-		client.ClientsOf(w).Begin(op)
+		client.ClientsOf(w).Register(op)
 	}
 	for range concurrency {
 		next()
@@ -161,7 +161,7 @@ func (l *lostChunk) drops(w *cluster.World, from, to raft.NodeID, m raft.Message
 		if l.countdown--; l.countdown <= 0 {
 			l.lost, l.progressAt = true, w.Now
 			w.Report.ChunksLost++
-			w.Tell("a chunk of a snapshot to n%d is lost, and nothing else", to)
+			w.Logf("a chunk of a snapshot to n%d is lost, and nothing else", to)
 			return true
 		}
 	case raft.InstallSnapshotReply:

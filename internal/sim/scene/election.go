@@ -35,7 +35,7 @@ func demandElectionDespiteStale(w *cluster.World) {
 		next()
 		client.Probe(w, m, false, func() bool { return served || over }, func() { served = true })
 	}
-	w.Tell("messages of earlier terms arrive again and again")
+	w.Logf("messages of earlier terms arrive again and again")
 	old.Die(cluster.Death{})
 	served = false
 	w.Run(w.Now+fault.OutdatedTimeouts*w.Knobs.ElectionTimeout(), func() bool { return served && w.Leader() != nil })
@@ -90,7 +90,7 @@ func electWithSlowDisks(w *cluster.World, twentieths, timeouts time.Duration) {
 		m.SetRate(1000)
 		m.Disk.Takes = writeAndSync / 2 // the write and the sync each take this long
 	}
-	w.Tell("n%d is down, and each write to a disk takes %v", old.ID, rest[0].Disk.Takes)
+	w.Logf("n%d is down, and each write to a disk takes %v", old.ID, rest[0].Disk.Takes)
 	old.Die(cluster.Death{})
 	if served := serveClients(w, rest, timeouts*w.Knobs.ElectionTimeout()); w.Failure == nil && !served {
 		w.Fail("Liveness", "n%d is down, each write to a disk takes %v, and the others serve no clients: %v",
@@ -158,7 +158,7 @@ func demandLongest(w *cluster.World) {
 		m.SetRate(1000 + w.Knobs.Drift)
 		fault.Slow(w.Network.Link(m.ID, longest.ID), delay, fault.Never64)
 	}
-	w.Tell("only n%d can be elected; it reaches n%v at once, and their messages take %v", longest.ID, lag, delay)
+	w.Logf("only n%d can be elected; it reaches n%v at once, and their messages take %v", longest.ID, lag, delay)
 	served := serveClients(w, []*cluster.Member{longest}, longestTimeouts*w.Knobs.ElectionTimeout())
 	if w.Failure == nil && !served {
 		w.Fail("Liveness", "only n%d can be elected, its incoming messages are slow, and it serves no clients: %v; %v",

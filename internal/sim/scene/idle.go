@@ -23,7 +23,7 @@ func demandIdleResume(w *cluster.World) {
 	if w.Chance(500) {
 		old.Suspend(old.PausedUntil)
 	}
-	old.Tell("is paused while idle, suspended: %v", old.Asleep)
+	old.Logf("is paused while idle, suspended: %v", old.IsSuspended)
 	w.Network.LeaveAlone(old) // or it would learn of its successor before the read
 	w.Run(old.PausedUntil, func() bool { return check.CheckerOf(w).CommittedTo() > committed })
 	old.Resume()

@@ -94,7 +94,7 @@ func DemandLeader(w *cluster.World) {
 	s, reached := drawLasting(w, healthy[w.Rand.IntN(len(healthy))])
 	fault.Take(w.Network, s)
 	w.Network.Cuts++ // so that no scheduled heal takes effect
-	w.Tell("the network stays %s; %v", s.Name, w.Network)
+	w.Logf("the network stays %s; %v", s.Name, w.Network)
 	for end := w.Now + w.Patience(); w.Failure == nil; {
 		before := operator.LatestTerm(w)
 		w.Run(w.Now+stableTimeouts*w.Knobs.ElectionTimeout(), nil)
@@ -107,7 +107,7 @@ func DemandLeader(w *cluster.World) {
 				return
 			}
 		case leader == nil && !canBeElected(w, healthy, cfg):
-			w.Tell("no member can be elected")
+			w.Logf("no member can be elected")
 			return
 		}
 		switch {
@@ -119,7 +119,7 @@ func DemandLeader(w *cluster.World) {
 			w.Fail("Liveness", "the network is %s for %v, and n%d still leads without a quorum: %v; %v",
 				s.Name, cluster.RecoveryMax, leader.ID, leader, w.Network)
 		default:
-			w.Tell("no member can be elected any more")
+			w.Logf("no member can be elected any more")
 			return
 		}
 	}
@@ -204,7 +204,7 @@ func demandLeaderStays(w *cluster.World) {
 	fault.Take(w.Network, fault.Shape{Name: others.Name, Whole: func(a, b raft.NodeID) bool {
 		return (a == leader.ID || b == leader.ID) && majority[a] && majority[b] || others.Whole(a, b)
 	}})
-	w.Tell("the network stays %s, and n%d hears %v; %v", others.Name, leader.ID, majority, w.Network)
+	w.Logf("the network stays %s, and n%d hears %v; %v", others.Name, leader.ID, majority, w.Network)
 	stays := func(what string) {
 		if w.Failure == nil && (w.Leader() != leader || operator.LatestTerm(w) != term) {
 			w.Fail("Liveness", "%s, but n%d lost leadership, or the term changed: %v; %v",
@@ -280,7 +280,7 @@ func demandStepDown(w *cluster.World) {
 			w.Network.Link(o.ID, leader.ID).Cut = direction != 1
 		}
 	}
-	w.Tell("n%d leads, and has no majority any more; %v", leader.ID, w.Network)
+	w.Logf("n%d leads, and has no majority any more; %v", leader.ID, w.Network)
 	expectStepDown(w, leader)
 	if w.Failure != nil {
 		return

@@ -101,7 +101,7 @@ func startOldDir(w *cluster.World, leader, leaves, back *cluster.Member) {
 		}
 	}
 	operator.UseOld(back)
-	w.Tell("n%d leaves and does not know that this is committed, n%d runs in its old data directory,"+
+	w.Logf("n%d leaves and does not know that this is committed, n%d runs in its old data directory,"+
 		" and without it the rest are one short of a quorum of %v", leaves.ID, back.ID, cfg.Configuration)
 }
 
@@ -130,7 +130,7 @@ func demandOldConnected(w *cluster.World) {
 	if c == nil {
 		return
 	}
-	c.away.Tell("is away, and the disk of n%d is to be replaced, and started all the same", c.back.ID)
+	c.away.Logf("is away, and the disk of n%d is to be replaced, and started all the same", c.back.ID)
 	c.holdSnapshots(true)
 	if c.replace() && c.connect() && c.inform() {
 		c.elect()

@@ -14,7 +14,7 @@ import (
 
 // Scenes for runs with quiescence enabled.
 
-func quiesces(w *cluster.World) bool { return w.Knobs.Sleep > 0 }
+func quiesces(w *cluster.World) bool { return w.Knobs.QuiesceAfter > 0 }
 
 // awaitQuiescence runs until all running members are quiescent. It fails the run and reports false if they never are.
 func awaitQuiescence(w *cluster.World) bool {
@@ -65,7 +65,7 @@ func demandSilence(w *cluster.World) {
 		case maxBeats > limit:
 			w.Fail("Liveness", "a host has sent another one %d beats in %d heartbeat intervals", maxBeats, intervals)
 		case messages == 0:
-			w.Reach(record.Sleeps)
+			w.Reach(record.Quiesces)
 		case tries < 3: // a retransmitted request has woken them
 			continue
 		default:
@@ -118,7 +118,7 @@ func demandWakes(w *cluster.World) {
 	case 2:
 		w.Network.LeaveAlone(old)
 	case 3:
-		old.Tell("is paused")
+		old.Logf("is paused")
 		old.PausedUntil = w.Now + (wakeTimeouts+1)*w.Knobs.ElectionTimeout()
 	}
 	elected := func() bool { l := w.Leader(); return l != nil && l.Group.Status().Term > term }
@@ -153,5 +153,5 @@ func demandReturn(w *cluster.World) {
 	if problem := client.Converged(w); w.Failure == nil && problem != "" {
 		w.Fail("Liveness", "n%d is back, and the others stay quiescent: %s", m.ID, problem)
 	}
-	w.ReachIf(record.SleepsWithout, w.Failure == nil)
+	w.ReachIf(record.QuiescesWithout, w.Failure == nil)
 }

@@ -46,7 +46,7 @@ func DemandService(w *cluster.World) {
 	if isolateMajority(w, core); w.Failure != nil {
 		return
 	}
-	w.Tell("a quorum is healed: %v; %v", core, w.Network)
+	w.Logf("a quorum is healed: %v; %v", core, w.Network)
 	end, settled := w.Now+w.Patience(), false
 	for !settled && w.Now < end && w.Failure == nil {
 		before := termsOf(w, core)
@@ -104,7 +104,7 @@ func blockedOnIncarnation(w *cluster.World, core map[raft.NodeID]bool) bool {
 		found = found || longest
 	}
 	if found {
-		w.Tell("the only electable member is rejected by a voter that it needs: %v", core)
+		w.Logf("the only electable member is rejected by a voter that it needs: %v", core)
 	}
 	return found
 }
@@ -125,7 +125,7 @@ func Heal(w *cluster.World) {
 	client.ClientsOf(w).Stopped, client.ClientsOf(w).Calm = true, true
 	w.MendedAt = w.Now
 	w.Network.Heal()
-	w.Tell("everything is mended")
+	w.Logf("everything is mended")
 	w.Record(record.TraceLine{Kind: record.TraceMended})
 	for _, m := range w.Members {
 		if operator.Heal(m); w.Failure != nil {
@@ -191,7 +191,7 @@ func mustLearnOfRemoval(w *cluster.World, m *cluster.Member, cfg raft.Configurat
 	c := check.CheckerOf(w)
 	at, own := c.ConfigurationOnDisk(m)
 	// Without a configuration in its log a server waits to become a member, as a new one does.
-	if !m.Up || c.IsMember(cfg, m.ID) || m.Joins && at == 0 || c.LacksFormer(m) {
+	if !m.Up || c.IsMember(cfg, m.ID) || m.Joins && at == 0 || c.IsBehindLostLog(m) {
 		return false
 	}
 	// It asks the voters that it knows. They must still be members, with the data directories that it knows.

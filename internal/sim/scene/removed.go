@@ -23,7 +23,7 @@ func demandRemovedLeaderStops(w *cluster.World) {
 		return
 	}
 	w.Network.LeaveAlone(removed)
-	w.Tell("n%d is cut off, and will be removed", removed.ID)
+	w.Logf("n%d is cut off, and will be removed", removed.ID)
 	const many = 30
 	saved := w.Knobs.ValueBytes
 	w.Knobs.ValueBytes = 0 // small commands, or the leader would soon reject them
@@ -48,7 +48,7 @@ func demandRemovedLeaderStops(w *cluster.World) {
 	long := removed.Up && removed.Group.Status().LastIndex >= configured
 	w.Network.Heal()
 	DemandGone(w)
-	w.ReachIf(record.StrangerIsTold, w.Failure == nil && long)
+	w.ReachIf(record.RemovedIsNotified, w.Failure == nil && long)
 	operator.EndWishes(w, w.Now)
 }
 
@@ -79,7 +79,7 @@ func demandStaleRemovalIgnored(w *cluster.World) {
 	dropOnSend(w, l.intercept)
 	defer clearFilters(w)
 	w.Network.LeaveAlone(m)
-	m.Tell("is cut off, will be removed, and learns of that late")
+	m.Logf("is cut off, will be removed, and learns of that late")
 	if demandMembers(w, func(want []raft.Member) []raft.Member { return without(m, want) }); w.Failure != nil {
 		return
 	}
@@ -104,13 +104,13 @@ func demandStaleRemovalIgnored(w *cluster.World) {
 		}
 	}
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until the member has lost its leader
-	m.Tell("gets the delayed notice of its removal, but is a member again")
+	m.Logf("gets the delayed notice of its removal, but is a member again")
 	clearFilters(w)
 	for _, p := range l.held {
 		w.Network.Arrive(p, m.ID)
 	}
 	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), nil)
-	w.ReachIf(record.ToldLate, w.Failure == nil && len(l.held) > 0)
+	w.ReachIf(record.NotifiedLate, w.Failure == nil && len(l.held) > 0)
 	for _, o := range w.Members {
 		o.Restart()
 	}

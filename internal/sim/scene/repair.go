@@ -255,7 +255,7 @@ func PlayLast(w *cluster.World) {
 		if !corrupts(w) || w.Embedder != nil || len(check.Voters(w)) < 3 || !w.Chance(150) {
 			return
 		}
-		w.Tell("scene same-hole")
+		w.Logf("scene same-hole")
 		if t, ok := newTrio(w); ok {
 			i := t.commit(t.all()...)
 			for _, m := range t.all() {

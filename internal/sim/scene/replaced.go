@@ -30,7 +30,7 @@ func demandReplaced(w *cluster.World) {
 	if a == nil {
 		return
 	}
-	w.Tell("n%d is away, and the disks of %d others are to be replaced", a.away.ID, len(a.replaced))
+	w.Logf("n%d is away, and the disks of %d others are to be replaced", a.away.ID, len(a.replaced))
 	if w.Chance(300) {
 		a.away.Die(cluster.Death{})
 	} else {

@@ -42,11 +42,11 @@ func demandReverted(w *cluster.World) {
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until its messages have arrived
 	current := m.Disk
 	m.Disk = old
-	m.Tell("is reverted to an old copy of its disk")
+	m.Logf("is reverted to an old copy of its disk")
 	demandStopped(w, m)
 	if w.Failure == nil {
 		m.Disk = current
-		m.Tell("has its current disk again")
+		m.Logf("has its current disk again")
 		m.Restart()
 	}
 }
@@ -114,7 +114,7 @@ func StopsReverted(m *cluster.Member, err error) bool {
 	if r.stops++; !slices.Contains(r.members, m) {
 		m.W.Fail("Identity", "n%d's disk was not reverted, and it stops: %v", m.ID, err)
 	}
-	m.Tell("stops: %v", err)
+	m.Logf("stops: %v", err)
 	m.Die(cluster.Death{Power: true})
 	return true
 }

@@ -37,7 +37,7 @@ var acts = []act{
 		{name: "transfer", chance: 500, atLeast: 2, play: demandTransfer},
 		{name: "forwarding", chance: 500, atLeast: 2, among: check.Cluster, play: demandForwarding},
 		{name: "reads", chance: 500, among: check.Cluster, play: demandReads, quiet: true},
-		{name: "handover", chance: 300, atLeast: 3, play: demandHandover},
+		{name: "handover", chance: 300, atLeast: 3, play: demandStallTransfer},
 		{name: "quiet", chance: 200, atLeast: 3, play: demandNoElectionStorm},
 		{name: "compaction", chance: 150, atLeast: 1, when: compacts, play: demandCompaction},
 		{name: "stream", chance: 150, atLeast: 3, when: compacts, play: demandStream},
@@ -66,7 +66,7 @@ var acts = []act{
 		{name: "late-word", chance: 100, atLeast: 3, play: demandStaleRemovalIgnored},
 		{name: "old-connected", chance: 150, atLeast: 4, play: demandOldConnected},
 	}},
-	{purpose: plan.OfRefused, scenes: []scene{
+	{purpose: plan.OfRejected, scenes: []scene{
 		{name: "refused-stays", chance: 100, atLeast: 3, play: demandRejectionIsFinal},
 	}},
 	{purpose: plan.OfLasting, number: 1, scenes: []scene{ // these leave fewer servers
@@ -77,7 +77,7 @@ var acts = []act{
 		{name: "long-read", chance: 200, atLeast: 3, when: readsBack, play: demandLongRead},
 		{name: "long-move", chance: 100, atLeast: 1, when: compacts, play: demandLongMove},
 	}},
-	{purpose: plan.OfSleep, scenes: []scene{
+	{purpose: plan.OfQuiescence, scenes: []scene{
 		{name: "asleep", chance: 500, atLeast: 1, when: quiesces, play: demandSilence},
 		{name: "call-wakes", chance: 500, atLeast: 1, when: quiesces, play: demandCallWakes},
 		{name: "wakes", chance: 500, atLeast: 3, when: quiesces, play: demandWakes},
@@ -161,7 +161,7 @@ func playScene(w *cluster.World, s scene) {
 	if len(among(w)) < s.atLeast || !w.Chance(s.chance) {
 		return
 	}
-	w.Tell("scene %s", s.name)
+	w.Logf("scene %s", s.name)
 	s.play(w)
 	if w.Failure == nil && !s.quiet {
 		DemandProgress(w)

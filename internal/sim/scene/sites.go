@@ -36,7 +36,7 @@ func demandSiteLost(w *cluster.World) {
 	}
 	site, name := s.DrawSite(w)
 	check.CountCase(w, fmt.Sprintf("%s site lost: %s", name, phase), true)
-	w.Tell("the %s site is lost while the switchover is %s", name, phase)
+	w.Logf("the %s site is lost while the switchover is %s", name, phase)
 	for _, m := range site {
 		if m.Up {
 			m.Die(cluster.Death{Power: true})

@@ -28,7 +28,7 @@ func Reads(m *cluster.Member, op memfs.Op, name string) error {
 	slow := slowReads.Of(m)
 	if during := slow.during; during != nil && op == memfs.OpReadAt && m.Part == slow.by && !cluster.OfSnapshots(name) {
 		slow.during = nil
-		m.Tell("starts a slow read from its log")
+		m.Logf("starts a slow read from its log")
 		during()
 	}
 	return nil

@@ -169,7 +169,7 @@ func demandTermFromSnapshot(w *cluster.World) {
 	next := w.Leader()
 	last := next.Group.Status().LastIndex
 	compactBeyond(w, next, last)
-	w.Tell("n%d is sent snapshots, and nothing else", m.ID)
+	w.Logf("n%d is sent snapshots, and nothing else", m.ID)
 	dropOnArrival(w, exceptSnapshots(m))
 	w.Network.Heal()
 	w.Run(w.Now+20*w.Knobs.ElectionTimeout(), func() bool { return !m.Up || m.Group.Status().FirstIndex > last+1 })
@@ -193,7 +193,7 @@ func demandStaleSnapshot(w *cluster.World) {
 			next = m
 		}
 	}
-	w.Tell("n%d needs a snapshot from n%d, which is delayed until n%d has caught it up",
+	w.Logf("n%d needs a snapshot from n%d, which is delayed until n%d has caught it up",
 		follower.ID, leader.ID, next.ID)
 	sendStaleSnapshot(w, leader, follower, next)
 	clearFilters(w)

@@ -48,7 +48,7 @@ func committedConfiguration(w *cluster.World) (raft.Index, raft.Configuration) {
 func hold(m *cluster.Member, p host.Part, held bool) {
 	m.Held[p] = held
 	if m.Up && held {
-		m.Tell("waits for its %v", p)
+		m.Logf("waits for its %v", p)
 	}
 }
 
@@ -56,7 +56,7 @@ func hold(m *cluster.Member, p host.Part, held bool) {
 
 // write starts a client's write on m, and does not wait for it.
 func write(w *cluster.World, m *cluster.Member, key int) {
-	client.ClientsOf(w).Begin(client.ClientsOf(w).Write(-1, m, key))
+	client.ClientsOf(w).Register(client.ClientsOf(w).Write(-1, m, key))
 }
 
 // serveClients writes on each of these members until one write is applied. It reports whether that happens within the
@@ -224,7 +224,7 @@ func replaceDisk(w *cluster.World, m *cluster.Member) {
 // transferTo transfers leadership to a member, with retries. It reports whether that member leads in the end.
 func transferTo(w *cluster.World, to *cluster.Member) bool {
 	for end := w.Now + 20*w.Knobs.ElectionTimeout(); w.Failure == nil && w.Leader() != to && w.Now < end; {
-		if l := w.Leader(); l != nil && len(operator.Requests.Of(l).Handovers) == 0 {
+		if l := w.Leader(); l != nil && len(operator.Requests.Of(l).TransferRequests) == 0 {
 			operator.Transfer(l, to.ID)
 		}
 		w.Run(w.Now+w.Knobs.ElectionTimeout(), func() bool { return w.Leader() == to })

@@ -15,10 +15,10 @@ import (
 // a disk transfers leadership, that its heartbeats do not wait for the disk, and that leadership is not transferred
 // back and forth.
 
-// demandHandover checks that the others make progress when the leader's disk stalls permanently, without any other
+// demandStallTransfer checks that the others make progress when the leader's disk stalls permanently, without any other
 // fault. Within two election timeouts another member leads and serves clients, and no further election follows. A
 // quorum has working disks; some of the rest may be stalled, too.
-func demandHandover(w *cluster.World) {
+func demandStallTransfer(w *cluster.World) {
 	old, voters := w.Leader(), check.Voters(w)
 	stallTicks := fault.Patience(old) // read before this transfer affects it
 	spare := len(voters) - (len(voters)/2 + 1) - 1
@@ -42,13 +42,13 @@ func demandHandover(w *cluster.World) {
 	keepWriting(w, healthy, deposed) // a stall is detected only under load
 	served := false
 	w.After(0, func() { probeWhen(w, healthy, deposed, &served) })
-	limit := time.Duration(stallTicks)*plan.Tick*1000/time.Duration(old.Rate) + fault.HandoverSlack
+	limit := time.Duration(stallTicks)*plan.Tick*1000/time.Duration(old.Rate) + fault.TransferSlack
 	w.Run(start+limit, func() bool { return served })
 	if w.Failure == nil && !served {
 		w.Fail("Liveness", "n%d's disk is stuck for %v, and a client of n%d is not served by another leader: %v; %v",
 			old.ID, limit, healthy.ID, old, healthy)
 	}
-	w.Report.Handovers++
+	w.Report.StallTransfers++
 	w.Run(w.Now+6*w.Knobs.ElectionTimeout(), nil)
 	// Two new terms are allowed: leadership may also move to a voter of a higher priority.
 	if after := operator.LatestTerm(w); w.Failure == nil && (after > before+2 || !deposed()) {
@@ -64,7 +64,7 @@ func demandHandover(w *cluster.World) {
 func stallLeaderBriefly(w *cluster.World, leader, follower *cluster.Member) {
 	before := operator.LatestTerm(w)
 	leader.StuckUntil = w.Now + time.Duration(w.Knobs.Raft.ElectionTicks-3)*plan.Tick*1000/time.Duration(leader.Rate)
-	leader.Tell("has a disk that is stuck until %v", leader.StuckUntil)
+	leader.Logf("has a disk that is stuck until %v", leader.StuckUntil)
 	client.Probe(w, follower, false, func() bool { return false }, func() {})
 	w.Run(leader.StuckUntil+w.Knobs.ElectionTimeout(), nil)
 	if w.Failure == nil && operator.LatestTerm(w) != before {
@@ -84,7 +84,7 @@ func stallFollowers(w *cluster.World, leader *cluster.Member, voters []*cluster.
 	for _, m := range voters {
 		if m != leader {
 			m.StuckUntil, m.StuckButReads = w.Now+4*w.Knobs.ElectionTimeout(), false
-			m.Tell("has a disk that is stuck until %v", m.StuckUntil)
+			m.Logf("has a disk that is stuck until %v", m.StuckUntil)
 		}
 	}
 	client.Probe(w, leader, false, func() bool { return operator.LatestTerm(w) != before }, func() {})
@@ -98,7 +98,7 @@ func stallFollowers(w *cluster.World, leader *cluster.Member, voters []*cluster.
 // stallForever makes a disk permanently unresponsive. Reads may still work.
 func stallForever(m *cluster.Member) {
 	m.StuckUntil, m.StuckButReads = fault.Never64, m.W.Chance(300)
-	m.Tell("has a disk that is stuck")
+	m.Logf("has a disk that is stuck")
 }
 
 // keepWriting writes on m once, or repeatedly until done returns true. In the second case work keeps piling up for the

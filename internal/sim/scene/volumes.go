@@ -137,7 +137,7 @@ func (v *volumes) putBack(copies []cluster.Disk) {
 	*revertedOf.Of(v.World) = reverted{members: v.older}
 	for i, m := range v.older {
 		m.Disk = copies[i]
-		m.Tell("is reverted to volume snapshot %d", i+1)
+		m.Logf("is reverted to volume snapshot %d", i+1)
 		check.Reverted(m)
 	}
 }
@@ -221,7 +221,7 @@ func (v *volumes) judge(m *cluster.Member, reports []resume.Report) {
 	if j.Verdict != resume.Stranded {
 		return
 	}
-	m.Tell("may resume in term %d, and votes as if it had entry %d", j.Floor.Term, j.Floor.Log.LastIndex)
+	m.Logf("may resume in term %d, and votes as if it had entry %d", j.Floor.Term, j.Floor.Log.LastIndex)
 	m.Resumption.Floor = &j.Floor
 	// Package check must find that term after the next start.
 	m.Disk.Durable.HardState, m.Disk.Saving = raft.HardState{CurrentTerm: j.Floor.Term}, slices.Clone(m.Disk.Saving)

@@ -22,7 +22,7 @@ func demandWiped(w *cluster.World) {
 		if awaitConverged(w); w.Failure != nil || !allRecorded(w) {
 			return
 		}
-		mustJoin := operator.WouldBeginAnewTogether(w, batch)
+		mustJoin := operator.WouldBootstrapAgainTogether(w, batch)
 		for _, m := range batch {
 			operator.Lose(m)
 			m.AutoReplace, m.Old, m.Joins = true, nil, m.Joins || mustJoin
@@ -118,7 +118,7 @@ func demandReturned(w *cluster.World, wiped []*cluster.Member, late []func()) {
 		deliver()
 	}
 	for _, m := range wiped {
-		m.Wiped, m.Had, m.Recycled = false, cluster.Folder{}, true
+		m.Wiped, m.Had, m.Recycled = false, cluster.DirContent{}, true
 		if w.Failure == nil && !slices.Contains(check.Voters(w), m) {
 			w.Fail("Members", "n%d was a voter before it was replaced, but is not one now", m.ID)
 		}

@@ -42,7 +42,7 @@ func New(o plan.Options, a plan.Attempt, e cluster.Embedder) *cluster.World {
 
 // Play plays a run, and fills in its report.
 func Play(w *cluster.World) (*record.Report, record.Extent, error) {
-	defer w.TellStory(howToReplay(w))
+	defer w.WriteStory(howToReplay(w))
 	defer archives.End(w)
 	runUntilFailure(w)
 	endEmbedder(w)
@@ -78,7 +78,7 @@ func runUntilFailure(w *cluster.World) {
 
 // run plays a whole run: the fault phase, and then the liveness checks on the healed cluster.
 func run(w *cluster.World) {
-	w.Tell("seed %d: %v", w.Options.Seed, &w.Knobs)
+	w.Logf("seed %d: %v", w.Options.Seed, &w.Knobs)
 	for _, m := range w.Members {
 		m.Restart()
 	}
@@ -87,8 +87,8 @@ func run(w *cluster.World) {
 		fault.Nemesis(w)
 		fault.LeaseAttacks(w)
 	}
-	fault.BeginRot(w)
-	fault.BeginEmbedder(w)
+	fault.StartRot(w)
+	fault.StartEmbedder(w)
 	fault.AddFaults(w, w.Options.Add)
 	fault.DrawPlot(w)
 	fault.OperateSites(w)
@@ -107,7 +107,7 @@ func run(w *cluster.World) {
 		operator.LoseMajority(w)
 	}
 	if w.Failure == nil && singleGroup {
-		client.BeginWithBackup(w)
+		client.StartWithBackup(w)
 	}
 	if w.Failure == nil && fault.IsAtRisk(w) {
 		if scene.Heal(w); fault.IsRuined(w) {
@@ -157,7 +157,7 @@ func run(w *cluster.World) {
 		scene.DemandPeace(w)
 	}
 	if w.Failure == nil && singleGroup {
-		check.CheckFolders(w)
+		check.CheckDataDirs(w)
 	}
 	checkEmbedder(w)
 	if w.Failure == nil && singleGroup {

@@ -18,7 +18,7 @@ import (
 //
 // The order within a list affects every seed's run. Append new functions at the end.
 var wiring = cluster.Hooks{
-	Created: inOrder(check.BeginChecks, operator.BeginMoves, client.BeginClients, archives.Created),
+	Created: inOrder(check.StartChecks, operator.StartMoves, client.StartClients, archives.Created),
 	Doing:   client.Doing,
 
 	// Process lifecycle.
@@ -28,8 +28,8 @@ var wiring = cluster.Hooks{
 	Opened:  inOrder(check.Recovered, check.CheckStarted, groups.Opened, check.RecoveredResponses),
 	Started: inOrder(operator.ListSelf, client.AskAfterStart, companionStarts, archives.Started,
 		client.RetryAfterStart),
-	Stops:    inOrder(scene.StopsReverted, scene.StopsDiverged, operator.Stops, fault.StartsDamaged),
-	Excuses:  inOrder(fault.ExcusedByRot, fault.ExcusedByRoom, fault.EmbeddedSaysDamaged),
+	Stops:    inOrder(scene.StopsReverted, scene.StopsDiverged, operator.Stops, fault.StartsCorrupt),
+	Excuses:  inOrder(fault.ExcusedByRot, fault.ExcusedByFullDisk, fault.EmbeddedReportsCorruption),
 	Dies:     inOrder(check.CoverDeath, groups.Dies),
 	PowerCut: inOrder(check.CoverTorn),
 	Died:     inOrder(operator.ForgetRequests, client.Died, check.KeepsResponses),
@@ -54,8 +54,8 @@ var wiring = cluster.Hooks{
 
 	// The state machine.
 	Applied:         inOrder(check.Applied),
-	Answered:        inOrder(checkReply, deliverReply),
-	Executed:        inOrder(fault.GivesUp),
+	Responded:       inOrder(checkReply, deliverReply),
+	AppliedBatch:    inOrder(fault.GivesUp),
 	Restored:        inOrder(check.Restored),
 	Resumes:         inOrder(check.Resumed),
 	Rebuilds:        inOrder(check.Rebuild),
@@ -67,8 +67,8 @@ var wiring = cluster.Hooks{
 	Sends:  inOrder(fault.Beat, check.Sent),
 	Sent:   inOrder(fault.RememberForLater),
 	Loses:  inOrder(plotLoses, scene.IsFiltered),
-	Leaves: inOrder(fault.AsksAgain, fault.KeepsRequest, fault.KeepsRefusal),
-	Left:   inOrder(fault.HandsOver),
+	Leaves: inOrder(fault.AsksAgain, fault.KeepsRequest, fault.KeepsRejection),
+	Left:   inOrder(fault.Transfers),
 	Arrives: inOrder(check.CoverArrival, operator.IsGivenUp, plotLosesCopy, scene.IsWithheld, plotHears, checkRequest,
 		hand.Loses),
 	Received: inOrder(scene.ReceivesLate),
@@ -110,7 +110,7 @@ func checkIdleLog(m *cluster.Member, p host.Part) {
 
 func deliverRejections(m *cluster.Member, p host.Part) {
 	if p == host.PartApplier {
-		fault.DeliverRefusals(m, true)
+		fault.DeliverRejections(m, true)
 	}
 }
 
@@ -136,7 +136,7 @@ func checkReply(r *cluster.Register, _ *host.Entry, value uint64, response []byt
 // deliverReply passes the response to the client's call, if the call was made on this member.
 func deliverReply(_ *cluster.Register, e *host.Entry, _ uint64, response []byte) {
 	if e.Proposal != nil {
-		e.Proposal.Owner.(*client.Operation).Answer = response
+		e.Proposal.Owner.(*client.Operation).Response = response
 	}
 }
 

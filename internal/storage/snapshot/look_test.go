@@ -17,11 +17,11 @@ func TestPreviousClusterIDs(t *testing.T) {
 	content := contentOf(old, 100_000)
 	mustPut(t, mustOpen(t, d), old, content)
 
-	_, err := Open(d, dir, Options{ClusterID: 9, Former: []uint64{7}})
+	_, err := Open(d, dir, Options{ClusterID: 9, PreviousIDs: []uint64{7}})
 	if err == nil || !strings.Contains(err.Error(), "another cluster's") {
 		t.Errorf("a snapshot of a cluster that the directory never belonged to: %v", err)
 	}
-	s, err := Open(d, dir, Options{ClusterID: 9, Former: []uint64{7, clusterID}})
+	s, err := Open(d, dir, Options{ClusterID: 9, PreviousIDs: []uint64{7, clusterID}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestPreviousClusterIDs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if former := st.Former(); former != (m.Index == old.Index) {
+		if former := st.HasPreviousID(); former != (m.Index == old.Index) {
 			t.Errorf("the snapshot of %v is from a previous cluster: %v", m, former)
 		}
 		st.Close()

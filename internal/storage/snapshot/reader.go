@@ -119,9 +119,9 @@ func (s *Store) Stream(m Meta) (*Stream, error) {
 // Meta returns the snapshot's metadata, including its Configuration.
 func (st *Stream) Meta() Meta { return st.entry.meta }
 
-// Former reports whether the snapshot was written under a previous cluster ID. Members that know only the current ID
-// reject its file.
-func (st *Stream) Former() bool { return st.entry.cluster != st.store.clusterID.Load() }
+// HasPreviousID reports whether the snapshot was written under a previous cluster ID. Members that know only the
+// current ID reject its file.
+func (st *Stream) HasPreviousID() bool { return st.entry.cluster != st.store.clusterID.Load() }
 
 // Size returns the file size in bytes, which the receiver passes to Receive.
 func (st *Stream) Size() int64 { return st.entry.size }

@@ -18,9 +18,9 @@ import (
 type Options struct {
 	// ClusterID identifies the cluster: a snapshot that was written under another is rejected.
 	ClusterID uint64
-	// Former lists the previous cluster IDs. Snapshots written under one of them are valid here, but unusable by
-	// members that know only the current ID: see Stream.Former.
-	Former []uint64
+	// PreviousIDs lists the previous cluster IDs. Snapshots written under one of them are valid here, but unusable by
+	// members that know only the current ID: see Stream.HasPreviousID.
+	PreviousIDs []uint64
 	// Corrupt, if it is set, is called once for each snapshot that a read finds corrupt.
 	Corrupt func(raft.GroupID, error)
 	// Evidence, if it is set, is the path to which a corrupt snapshot is moved instead of being deleted. Only the last
@@ -106,7 +106,7 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 
 func newStore(fsys vfs.FS, dir string, o Options) *Store {
 	s := &Store{
-		fs: fsys, dir: dir, previousIDs: o.Former, syncBytes: syncBytesDefault,
+		fs: fsys, dir: dir, previousIDs: o.PreviousIDs, syncBytes: syncBytesDefault,
 		groups: make(map[raft.GroupID]*group), claimed: make(map[snapshotKey]bool),
 		corrupt: o.Corrupt, evidence: o.Evidence,
 	}

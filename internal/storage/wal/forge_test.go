@@ -31,7 +31,7 @@ func TestForgedRecordsAreRejected(t *testing.T) {
 		return wire.AppendEntriesRecord(nil, g, []raft.Entry{{Term: term, Index: i}})
 	}
 	begin := func(first raft.Index, base raft.Term, reset bool) []byte {
-		return wire.AppendBeginRecord(nil, 1, first, base, reset)
+		return wire.AppendFirstIndexRecord(nil, 1, first, base, reset)
 	}
 	for _, c := range []struct {
 		name    string
@@ -141,7 +141,7 @@ func TestForgedMovesAreRejected(t *testing.T) {
 		}
 		return wire.AppendMovedRecord(nil, 2, es)
 	}
-	begin := wire.AppendBeginRecord(nil, 2, 4, 3, false)
+	begin := wire.AppendFirstIndexRecord(nil, 2, 4, 3, false)
 	for _, c := range []struct {
 		name    string
 		records [][]byte

@@ -92,7 +92,7 @@ func (g *group) check(rec *wire.Record) error {
 			return fmt.Errorf("group %d goes from term %d back to %d", g.id, current, next)
 		}
 		return nil
-	case wire.RecordBegin:
+	case wire.RecordFirstIndex:
 		return g.checkBegin(rec)
 	case wire.RecordEntries:
 		if first := rec.Entries[0].Index; first < g.first || first > g.last+1 {
@@ -155,7 +155,7 @@ func (l *Log) apply(g *group, rec *wire.Record, s span) {
 	switch rec.Kind {
 	case wire.RecordState:
 		g.hardState = rec.HardState
-	case wire.RecordBegin:
+	case wire.RecordFirstIndex:
 		l.compact(g, rec)
 	case wire.RecordEntries:
 		l.appendEntries(g, rec.Entries, s)

@@ -196,7 +196,7 @@ func (s *summary) replay(rec *wire.Record) {
 		g.HardState = rec.HardState
 		g.startAt(rec.First, rec.BaseTerm)
 		g.endAt(rec.Last)
-	case wire.RecordBegin:
+	case wire.RecordFirstIndex:
 		if g.startAt(rec.First, rec.BaseTerm); rec.Reset {
 			g.endAt(rec.First - 1)
 			g.Members = raft.Entry{}

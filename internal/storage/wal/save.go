@@ -94,9 +94,9 @@ func (l *Log) encodeBegin(g *group, s *Save) {
 	if s.First == g.stagedFirst && (!s.Reset || g.stagedLast < s.First) {
 		return
 	}
-	l.buf = wire.AppendBeginRecord(l.buf, g.id, s.First, s.BaseTerm, s.Reset)
+	l.buf = wire.AppendFirstIndexRecord(l.buf, g.id, s.First, s.BaseTerm, s.Reset)
 	l.staged = append(l.staged, staged{group: g, record: wire.Record{
-		Kind: wire.RecordBegin, First: s.First, BaseTerm: s.BaseTerm, Reset: s.Reset,
+		Kind: wire.RecordFirstIndex, First: s.First, BaseTerm: s.BaseTerm, Reset: s.Reset,
 	}})
 	if s.Reset {
 		g.stagedLast = s.First - 1

@@ -24,8 +24,8 @@ func Start(t testing.TB, config transport.Config) *Peer {
 	t.Helper()
 	const configurationIndex = 7
 	config.Logger = slog.New(slog.DiscardHandler)
-	config.Serve = func(form string) (wire.Answer, bool) {
-		a := wire.Answer{Verdict: wire.Told, ClusterID: config.ClusterID, At: configurationIndex}
+	config.Serve = func(form string) (wire.HelloReply, bool) {
+		a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: config.ClusterID, At: configurationIndex}
 		if form == "" {
 			a.Member, a.Incarnation = config.ID, config.Incarnation
 		}
@@ -46,4 +46,4 @@ type handler struct{ *Peer }
 func (h handler) Receive(_ raft.NodeID, batch []wire.Packet) { h.Packets.Add(int64(len(batch))) }
 func (handler) Stamps() stamp.Tracker                        { return nil }
 func (handler) Unreachable(raft.NodeID)                      {}
-func (handler) Refused(raft.NodeID, wire.Verdict, string)    {}
+func (handler) Rejected(raft.NodeID, wire.Verdict, string)   {}

@@ -37,7 +37,7 @@ func main() {
 		// on advances the run until a simulated time in milliseconds, by at most the given number of steps.
 		"on": function(func(args []js.Value) (any, error) {
 			ms := player.On(time.Duration(args[0].Float()*1e6), args[1].Int())
-			return map[string]any{"moments": ms, "over": player.Over(), "told": player.Told()}, nil
+			return map[string]any{"moments": ms, "over": player.Over(), "told": player.IsStoryOver()}, nil
 		}),
 		// skip advances the run to a step that the page has already seen.
 		"skip": function(func(args []js.Value) (any, error) {
@@ -55,11 +55,11 @@ func main() {
 
 func function(f func(args []js.Value) (any, error)) js.Func {
 	return js.FuncOf(func(_ js.Value, args []js.Value) any {
-		answer, err := f(args)
+		response, err := f(args)
 		if err != nil {
-			answer = map[string]string{"error": err.Error()}
+			response = map[string]string{"error": err.Error()}
 		}
-		b, err := json.Marshal(answer)
+		b, err := json.Marshal(response)
 		if err != nil {
 			panic(err)
 		}

@@ -146,13 +146,13 @@ func (w *Waiter) serve(accepted net.Conn, serve func(net.Conn)) {
 		serve(conn)
 		return
 	}
-	secured, err := (*transport.TLS)(w.peerTLS).Greet(conn)
+	secured, err := (*transport.TLS)(w.peerTLS).ServerHandshake(conn)
 	if err == nil {
 		serve(secured)
 	} else {
 		w.ObservePeerError(err)
 	}
-	secured.Close() // Greet returns a connection also with an error
+	secured.Close() // the handshake returns a connection also with an error
 }
 
 // handshakeConn extends the deadline of a connection once it has sent something.
@@ -199,7 +199,7 @@ func (w *Waiter) Greet(conn net.Conn, describe func() lineage.Description) (quer
 		if !responds {
 			return h.Address
 		}
-		conn.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
+		conn.Write(wire.AppendHelloReply(nil, a)) // if that fails, the peer asks again
 		return ""
 	}
 	w.mu.Lock()
@@ -211,11 +211,11 @@ func (w *Waiter) Greet(conn net.Conn, describe func() lineage.Description) (quer
 	if reason == nil {
 		return ""
 	}
-	rejection := wire.Answer{Verdict: wire.UnknownSender, Reason: "this member is not running: " + reason.Error()}
+	rejection := wire.HelloReply{Verdict: wire.UnknownSender, Reason: "this member is not running: " + reason.Error()}
 	if condition.Of(reason).Refine(reason) == condition.Bootstrapping {
 		rejection.Reason = peerquery.AboutToBootstrap
 	}
-	conn.Write(wire.AppendAnswer(nil, rejection)) // if that fails, the peer dials again
+	conn.Write(wire.AppendHelloReply(nil, rejection)) // if that fails, the peer dials again
 	return ""
 }
 

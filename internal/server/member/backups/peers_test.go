@@ -468,7 +468,7 @@ func TestStartWithoutTheRecord(t *testing.T) {
 		f := flags{URL: "/a"}
 		s.run(f)()
 		id := datadir.Identity{ClusterID: 2, Member: 1, Incarnation: 1}
-		forced := datadir.Manifest{Identity: id, Former: []uint64{1}}
+		forced := datadir.Manifest{Identity: id, PreviousIDs: []uint64{1}}
 		s.check(forced.Write(s.disk, "data"))
 		if p, err := s.load(flags{}, "here"); err != nil || p.Archive() != nil {
 			s.t.Errorf("without the flag: %v, and the archive %s", err, describe(p.Archive()))

@@ -39,7 +39,7 @@ func TestAgesSurviveRestarts(t *testing.T) {
 			FS: vfs.OS(), MemberDir: t.TempDir(),
 		})
 		run := func(identity datadir.Identity, current int64) (to int64) {
-			manifest := datadir.Manifest{Identity: identity, Former: []uint64{8}}
+			manifest := datadir.Manifest{Identity: identity, PreviousIDs: []uint64{8}}
 			if err := manifest.Write(s.FS, s.MemberDir); err != nil {
 				t.Fatal(err)
 			}

@@ -50,7 +50,7 @@ func TestEvidenceOutlastsACrash(t *testing.T) {
 	for _, isResuming := range []bool{true, false} {
 		files, failure := memfs.New(), errors.New("killed")
 		id := datadir.Manifest{Identity: datadir.Identity{ClusterID: 8, Member: 1, Incarnation: 1}}
-		id.Former = []uint64{7} // Write needs one
+		id.PreviousIDs = []uint64{7} // Write needs one
 		if err := errors.Join(files.MkdirAll("member"), id.Write(files, "member")); err != nil {
 			t.Fatal(err)
 		}

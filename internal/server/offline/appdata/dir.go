@@ -70,7 +70,7 @@ func inspect(fsys vfs.FS, dir string) *Error {
 
 // readStateMagic returns the first bytes of the state in a full snapshot. ok is false if none is readable.
 func readStateMagic(fsys vfs.FS, state datadir.State) (magic string, ok bool) {
-	options := snapshot.Options{ClusterID: state.ClusterID, Former: state.Former}
+	options := snapshot.Options{ClusterID: state.ClusterID, PreviousIDs: state.PreviousIDs}
 	snapshots, err := snapshot.Look(fsys, fspath.Join(state.Dir, datadir.SnapshotsDir), options)
 	if err != nil {
 		return "", false

@@ -190,7 +190,7 @@ func TestInterruptedRestore(t *testing.T) {
 		check(t, err, os.Rename(filepath.Join(killed.Dir, "member", name), filepath.Join(config.Dir, name)))
 	}
 	partial := datadir.Manifest{
-		Identity: datadir.Identity{ClusterID: 1, Member: 1}, Former: []uint64{1}, Restoring: true,
+		Identity: datadir.Identity{ClusterID: 1, Member: 1}, PreviousIDs: []uint64{1}, Restoring: true,
 	}
 	check(t, partial.Write(vfs.OS(), config.Dir))
 	r, err := run(t.Context(), config, o, applying(put("b")))

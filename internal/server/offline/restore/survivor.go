@@ -76,7 +76,7 @@ func (s Survivor) create(ctx context.Context, members raft.Configuration, o Opti
 	j := &job{Options: o, workspace: w, files: vfs.OS()}
 	_, err := j.run(load, func(unsynced vfs.FS, initial node.InitialState) error {
 		// balsa.InitDataDir cannot list a learner that awaits its promotion.
-		_, err := host.Begin(unsynced, s.Dir, host.Beginning{
+		_, err := host.Bootstrap(unsynced, s.Dir, host.BootstrapData{
 			Group: process.SoleGroup, ID: s.ID, ClusterID: node.Config{Members: []node.Member{{ID: s.ID}}}.Cluster(),
 			Members: members, State: initial.Write, Install: initial.Install,
 			Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
@@ -91,7 +91,7 @@ func (s Survivor) create(ctx context.Context, members raft.Configuration, o Opti
 	}
 	// Raft rejects initial members that await a promotion. It finds those in the snapshot.
 	self, _ := members.Member(s.ID)
-	return datadir.WriteFounders(vfs.OS(), s.Dir, raft.Configuration{Members: []raft.Member{self}})
+	return datadir.WriteInitialMembers(vfs.OS(), s.Dir, raft.Configuration{Members: []raft.Member{self}})
 }
 
 // CreateEmpty creates the data directory of a survivor that gets the state from its leader.
@@ -103,7 +103,7 @@ func (s Survivor) CreateEmpty() error {
 	manifest := datadir.Manifest{
 		Identity: datadir.Identity{ClusterID: s.Cluster, Member: s.ID, Incarnation: rand.Uint64() | 1},
 		// Without them, a --join that names the old cluster would stop the start.
-		Former: s.Former[max(0, len(s.Former)-datadir.FormerMax):],
+		PreviousIDs: s.Former[max(0, len(s.Former)-datadir.PreviousIDsMax):],
 	}
 	// Without the marker, survivors that are configured as initial members could bootstrap an empty cluster.
 	err := datadir.SetMarker(fsys, filepath.Join(s.Dir, datadir.ReplacingName), true)

@@ -172,7 +172,7 @@ func TestRecordBelongsToItsHistory(t *testing.T) {
 		}
 	}
 	expect(true)
-	m := datadir.Manifest{Identity: original, Former: []uint64{1}}
+	m := datadir.Manifest{Identity: original, PreviousIDs: []uint64{1}}
 	for _, change := range []func(){func() {}, func() { m.Incarnation++ }, func() { m.ClusterID++ }} {
 		change()
 		check(m.Write(fsys, "data"))

@@ -36,7 +36,7 @@ type Place struct {
 
 func historyIn(fsys vfs.FS, dir string) (History, error) {
 	m, err := datadir.ReadManifest(fsys, dir)
-	return History{m.ClusterID, m.Incarnation, len(m.Former)}, err
+	return History{m.ClusterID, m.Incarnation, len(m.PreviousIDs)}, err
 }
 
 // Write durably replaces the record in a member's directory.

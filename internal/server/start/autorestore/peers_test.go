@@ -19,12 +19,12 @@ import (
 func runsAt(index raft.Index, queries int) func(net.Conn) {
 	return func(conn net.Conn) {
 		h, _ := wire.ReadHello(conn)
-		a := wire.Answer{Verdict: wire.Told, ClusterID: 7, At: index}
+		a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: 7, At: index}
 		if h.Address == "" {
 			a.Member = 3
 		}
 		if queries--; queries >= 0 {
-			conn.Write(wire.AppendAnswer(nil, a))
+			conn.Write(wire.AppendHelloReply(nil, a))
 		}
 	}
 }
@@ -35,7 +35,7 @@ func waitsAs(id raft.NodeID, archive lineage.ArchiveState) func(net.Conn) {
 		h, _ := wire.ReadHello(conn)
 		d := lineage.Description{Phase: lineage.PhaseRestoring, Member: id, Archive: archive}
 		if a, responds := peerquery.ServeWaiting(d, h.Address); responds {
-			conn.Write(wire.AppendAnswer(nil, a))
+			conn.Write(wire.AppendHelloReply(nil, a))
 		}
 	}
 }

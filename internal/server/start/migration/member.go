@@ -295,7 +295,7 @@ func (m *member) bootstrap(start etcddata.Log) error {
 	if err := m.preparation.close(); err != nil {
 		return err
 	}
-	b := host.Beginning{
+	b := host.BootstrapData{
 		Members: m.configuration(start.Members), Index: raft.Index(start.LastIndex), Term: raft.Term(start.Term),
 	}
 	if err := m.adopt(b, origin); err != nil {
@@ -309,10 +309,10 @@ func (m *member) join(via peer) error {
 	m.Logger.Info("the cluster runs Balsa; joining it", "via", via.Name)
 	// This member's log may be from before it was added. It votes only if its initial configuration names it.
 	members := slices.Concat([]etcddata.Member{{ID: m.log.Member}}, m.log.Members)
-	return errors.Join(m.files.fence(), m.adopt(host.Beginning{Members: m.configuration(members)}, via.origin))
+	return errors.Join(m.files.fence(), m.adopt(host.BootstrapData{Members: m.configuration(members)}, via.origin))
 }
 
-func (m *member) adopt(b host.Beginning, origin datadir.Origin) error {
+func (m *member) adopt(b host.BootstrapData, origin datadir.Origin) error {
 	const group = 1 // of balsa.Open
 	b.Group, b.ID, b.ClusterID = group, raft.NodeID(m.log.Member), m.log.Cluster
 	b.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))

@@ -24,7 +24,7 @@ func TestRunningMemberGetsOnlyQueries(t *testing.T) {
 			if _, err := wire.ReadHello(conn); err != nil {
 				t.Error(err)
 			}
-			conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: 7}))
+			conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: wire.QueryResult, ClusterID: 7}))
 			conn.Close()
 		}
 	})

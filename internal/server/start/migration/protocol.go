@@ -185,7 +185,7 @@ func serveQuery(in io.Reader, out io.Writer) error {
 		return err
 	}
 	if a, responds := peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, h.Address); responds {
-		_, err = out.Write(wire.AppendAnswer(nil, a))
+		_, err = out.Write(wire.AppendHelloReply(nil, a))
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (l joinerListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err == nil {
 		if h, _ := wire.ReadHello(conn); peerquery.IsJoiner(h) {
-			conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: l.verdict}))
+			conn.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: l.verdict}))
 		}
 	}
 	return conn, err
@@ -141,20 +141,21 @@ func TestWhenACallGoesToThePeerPort(t *testing.T) {
 		verdict     wire.Verdict
 		want        string
 	}{
-		"no login is needed":     {nil, true, "b:2380", wire.Told, client},
-		"a login is needed":      {noLogin, true, "b:2380", wire.Told, peer},
-		"another failure":        {rpctypes.ErrGRPCTimeout, true, "b:2380", wire.Told, retried},
-		"the peer port fails":    {noLogin, true, "b:2382", wire.Told, retried},
-		"no certificate":         {noLogin, false, "b:2380", wire.Told, rejected},
-		"no peer address":        {noLogin, true, "", wire.Told, rejected},
-		"the peer port is down":  {noLogin, true, "b:2381", wire.Told, retried},
+		"no login is needed":     {nil, true, "b:2380", wire.QueryResult, client},
+		"a login is needed":      {noLogin, true, "b:2380", wire.QueryResult, peer},
+		"another failure":        {rpctypes.ErrGRPCTimeout, true, "b:2380", wire.QueryResult, retried},
+		"the peer port fails":    {noLogin, true, "b:2382", wire.QueryResult, retried},
+		"no certificate":         {noLogin, false, "b:2380", wire.QueryResult, rejected},
+		"no peer address":        {noLogin, true, "", wire.QueryResult, rejected},
+		"the peer port is down":  {noLogin, true, "b:2381", wire.QueryResult, retried},
 		"the peer port declines": {noLogin, true, "b:2380", wire.WrongCluster, retried},
 	} {
 		whileAsking(t, name, nil, func(a asking) {
 			a.servePort(&scriptedPort{cluster: 1, peerAddress: test.address, listErr: test.clientErr},
 				a.listenAtB("2379"))
 			a.servePort(&scriptedPort{cluster: 2}, joinerListener{a.listenAtB("2380"), test.verdict})
-			a.servePort(&scriptedPort{listErr: rpctypes.ErrGRPCTimeout}, joinerListener{a.listenAtB("2382"), wire.Told})
+			a.servePort(&scriptedPort{listErr: rpctypes.ErrGRPCTimeout},
+				joinerListener{a.listenAtB("2382"), wire.QueryResult})
 			c := a.s.toJoin(time.Minute)
 			if test.isCertified {
 				c.certified = &transport.Config{Network: a.network.Host("a")}

@@ -119,7 +119,7 @@ func (p scripted) serve(conn net.Conn) {
 	if isOld && strings.HasPrefix(form, "+call:") {
 		form = "unknown:1"
 	}
-	var a wire.Answer
+	var a wire.HelloReply
 	var responds bool
 	waitsAs := func(phase lineage.Phase) {
 		a, responds = peerquery.ServeWaiting(lineage.Description{
@@ -145,7 +145,7 @@ func (p scripted) serve(conn net.Conn) {
 		io.Copy(io.Discard, conn)
 	}
 	if responds {
-		conn.Write(wire.AppendAnswer(nil, a))
+		conn.Write(wire.AppendHelloReply(nil, a))
 	}
 }
 
@@ -356,7 +356,7 @@ func TestPreviousPeer(t *testing.T) {
 					ClusterID: test.cluster(a.s.Cluster()), From: a.idOf(test.from), To: a.idOf(test.to),
 					Address: "d:2380",
 				}))
-				wire.ReadAnswer(conn)
+				wire.ReadHelloReply(conn)
 			})
 			a.expectPeers(test.want, test.want == unopposed)
 		})
@@ -394,7 +394,7 @@ func TestLoginEndpoints(t *testing.T) {
 					return
 				}
 				proved, _, _ := theirs.Challenge(conn)
-				proved.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.UnknownSender}))
+				proved.Write(wire.AppendHelloReply(nil, wire.HelloReply{Verdict: wire.UnknownSender}))
 			})
 		}
 		at := func(address string) map[string]peerkey.Key { return map[string]peerkey.Key{address: theirs.Key} }

@@ -127,7 +127,7 @@ func dryRunRecovery(c *loader.Server, stage *stagefs.FS, dir string) error {
 	}
 	defer h.Close()
 	config := raft.Config{HeartbeatTicks: 1, ElectionTicks: 10}
-	if config.Configuration, err = h.Founders(raft.Configuration{}); err != nil {
+	if config.Configuration, err = h.InitialMembers(raft.Configuration{}); err != nil {
 		return err
 	}
 	const group = 1 // the only group that balsa.Open creates

@@ -12,7 +12,7 @@ import (
 )
 
 // peerThatResponds returns the address of a peer with one response to all queries.
-func peerThatResponds(t *testing.T, a wire.Answer) string {
+func peerThatResponds(t *testing.T, a wire.HelloReply) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func peerThatResponds(t *testing.T, a wire.Answer) string {
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			if _, err := wire.ReadHello(conn); err == nil {
-				conn.Write(wire.AppendAnswer(nil, a))
+				conn.Write(wire.AppendHelloReply(nil, a))
 			}
 			conn.Close()
 		}
@@ -32,7 +32,7 @@ func peerThatResponds(t *testing.T, a wire.Answer) string {
 func TestNewDirectoryInheritsAMigration(t *testing.T) {
 	const cluster = 7
 	for _, isMigrated := range []bool{false, true} {
-		a := wire.Answer{Verdict: wire.Told, ClusterID: cluster}
+		a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster}
 		if isMigrated {
 			a.Member, a.Incarnation, a.At = 2, 3, 40
 		}

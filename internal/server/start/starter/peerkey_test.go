@@ -136,7 +136,7 @@ type impostor struct {
 func (i *impostor) Receive(_ raft.NodeID, batch []wire.Packet) { i.received.Add(int64(len(batch))) }
 func (*impostor) Stamps() stamp.Tracker                        { return nil }
 func (i *impostor) Unreachable(raft.NodeID)                    {}
-func (i *impostor) Refused(raft.NodeID, wire.Verdict, string)  {}
+func (i *impostor) Rejected(raft.NodeID, wire.Verdict, string) {}
 
 // impersonate starts an impostor with all that the peer port reveals.
 func (s *secured) impersonate(host string, cluster uint64, self node.Member, peers ...string) *impostor {
@@ -147,8 +147,8 @@ func (s *secured) impersonate(host string, cluster uint64, self node.Member, pee
 	for _, name := range peers {
 		c.Peers[s.members[name].Status().ID] = name + ":2380"
 	}
-	c.Serve = func(form string) (wire.Answer, bool) {
-		a := wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: self.ID, At: 1 << 20}
+	c.Serve = func(form string) (wire.HelloReply, bool) {
+		a := wire.HelloReply{Verdict: wire.QueryResult, ClusterID: cluster, Member: self.ID, At: 1 << 20}
 		a.Incarnation = self.Incarnation
 		if strings.HasPrefix(form, "+key:") { // it claims to be pinned, and to have a leader
 			a.Incarnation = 0b1111

@@ -49,7 +49,7 @@ func (s *starter) describeAt(ctx context.Context, addresses []string) survey.Sur
 
 // peerAt returns the server at a peer address. The errors of its queries are also passed to the waiter.
 func (s *starter) peerAt(ctx context.Context, address string) peerquery.Peer {
-	return func(form string) (wire.Answer, error) {
+	return func(form string) (wire.HelloReply, error) {
 		a, err := s.PeerDialer(s.RTT()).Ask(ctx, address, form)
 		s.waiter.ObservePeerError(err)
 		return a, err

@@ -35,7 +35,7 @@ func (p connectedPeer) Replace(peerquery.Replace) peerquery.Replacement {
 func TestConnectionEndsBetweenQueries(t *testing.T) {
 	for addresses, want := range map[[2]string]bool{{"own:1", ""}: false, {"other:1", "other:1"}: true} {
 		state := connectedPeer{address: addresses[0]}
-		peer := func(form string) (a wire.Answer, _ error) {
+		peer := func(form string) (a wire.HelloReply, _ error) {
 			a, _ = peerquery.Serve(state, form)
 			state.address = addresses[1]
 			return a, nil

@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
@@ -15,7 +15,7 @@ type Core interface {
 
 // Group records what one group has committed, and checks its leaders against that.
 type Group struct {
-	history *History
+	history *Detector
 	id      raft.GroupID
 	raft    Core
 	known   knownCommit
@@ -23,8 +23,8 @@ type Group struct {
 }
 
 // Join returns the Group of a log that was just recovered.
-func (y *History) Join(id raft.GroupID, log raft.LogState, entries lineage.EntryReader, core Core) Group {
-	g := Group{history: y, id: id, raft: core}
+func (d *Detector) Join(id raft.GroupID, log raft.LogState, entries lineage.EntryReader, core Core) Group {
+	g := Group{history: d, id: id, raft: core}
 	//mutant:skip commit-forgotten-on-restart
 	g.loadCommit(log)
 	g.loadFingerprint(log.Last)
@@ -56,11 +56,11 @@ func (g *Group) Recovered() raft.Index { return g.known.Index }
 
 // Committed returns the last commit index that was recorded, even if the log has lost that entry.
 func (g *Group) Committed() raft.Index {
-	y := g.history
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	if i, ok := y.findCommit(g.id); ok {
-		return max(g.known.Index, y.commits[i].Index)
+	d := g.history
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if i, ok := d.findCommit(g.id); ok {
+		return max(g.known.Index, d.commits[i].Index)
 	}
 	return g.known.Index
 }

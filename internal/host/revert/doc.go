@@ -1,4 +1,4 @@
-// Package history detects a data directory that was reverted to an older copy, and the forked logs that can follow
+// Package revert detects a data directory that was reverted to an older copy, and the forked logs that can follow
 // (docs/adr/0026). It also stores why a member has stopped permanently. A History is safe for concurrent use, and a
 // Group belongs to the shard.
 //
@@ -7,4 +7,4 @@
 // handshake. If the WAL ends before that position, or another start wrote it, the directory has lost durable data.
 //
 // A member checks only itself, and stops only on proof: a stamp that is older than its history passes.
-package history
+package revert

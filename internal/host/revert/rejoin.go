@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"slices"
@@ -21,31 +21,31 @@ const (
 
 // MarkForksStale is called at each tick of a group that peers can rejoin.
 func (g *Group) MarkForksStale() {
-	y, leader := g.history, g.raft.Leader()
-	if !y.forked.Load() || leader == 0 {
+	d, leader := g.history, g.raft.Leader()
+	if !d.forked.Load() || leader == 0 {
 		return
 	}
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	for i, f := range y.forks {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i, f := range d.forks {
 		if f.group == g.id && f.peer != leader && f.state == forkProven {
-			y.forks[i].state = forkStale
+			d.forks[i].state = forkStale
 		}
 	}
 }
 
 // RecheckFork requests a handshake if m is from a leader with a stale fork. The caller must then drop m.
 func (g *Group) RecheckFork(from raft.NodeID, m raft.Message) (pending bool) {
-	y := g.history
-	if !y.forked.Load() {
+	d := g.history
+	if !d.forked.Load() {
 		return false
 	}
 	if request, ok := m.(raft.AppendEntries); !ok || request.Term < g.raft.Term() {
 		return false
 	}
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	f := y.findFork(from, g.id)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f := d.findFork(from, g.id)
 	if f == nil || f.state == forkProven {
 		return false
 	}
@@ -54,11 +54,11 @@ func (g *Group) RecheckFork(from raft.NodeID, m raft.Message) (pending bool) {
 }
 
 // NeedsHandshake implements stamp.Tracker.
-func (y *History) NeedsHandshake(peer raft.NodeID) bool {
-	if !y.forked.Load() {
+func (d *Detector) NeedsHandshake(peer raft.NodeID) bool {
+	if !d.forked.Load() {
 		return false
 	}
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	return slices.ContainsFunc(y.forks, func(f fork) bool { return f.peer == peer && f.state == forkPending })
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.forks, func(f fork) bool { return f.peer == peer && f.state == forkPending })
 }

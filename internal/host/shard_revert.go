@@ -12,7 +12,7 @@ import (
 func (g *shardGroup) warnOfLostLog(e raft.Event) {
 	h := g.host
 	m, _ := g.raft.Configuration().Member(e.Node)
-	if h.config.KeepFounders && h.history.Recorded(m.ID, m.Incarnation).Position > 0 {
+	if h.config.KeepInitialMembers && h.reverts.Recorded(m.ID, m.Incarnation).Position > 0 {
 		return
 	}
 	h.logger.Warn("peer has lost entries that it acknowledged; unless it is repairing its WAL or has rejoined the "+
@@ -27,20 +27,20 @@ func isIncompleteLeader(err error) bool {
 
 // stopOnLostWrite stops the group, now and at all later starts, because leader is missing committed entries.
 func (g *shardGroup) stopOnLostWrite(leader raft.NodeID) {
-	committed := max(g.history.Committed(), g.raft.Status().CommitIndex)
-	g.fail(g.host.history.MarkLostWrite(datadir.LostWrite{Group: g.id, Leader: leader, Committed: committed}))
+	committed := max(g.reverts.Committed(), g.raft.Status().CommitIndex)
+	g.fail(g.host.reverts.MarkLostWrite(datadir.LostWrite{Group: g.id, Leader: leader, Committed: committed}))
 }
 
 // markForksStale skips a single group, whose members can return only with a new handshake.
 func (g *shardGroup) markForksStale() {
-	if isMultiGroup := g.host.config.KeepFounders || len(g.shard.groups) > 1; isMultiGroup {
-		g.history.MarkForksStale()
+	if isMultiGroup := g.host.config.KeepInitialMembers || len(g.shard.groups) > 1; isMultiGroup {
+		g.reverts.MarkForksStale()
 	}
 }
 
 func (s *Shard) recordCommits() {
 	for _, g := range s.groups {
-		g.history.RecordCommit()
+		g.reverts.RecordCommit()
 	}
 }
 

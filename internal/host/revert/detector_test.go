@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"testing"
@@ -31,31 +31,31 @@ func TestLacksBatch(t *testing.T) {
 }
 
 func TestHistoryBounds(t *testing.T) {
-	var y History
+	var d Detector
 	for i := range uint64(2 * peerStampsMax) {
-		y.starts = withStart(y.starts, datadir.Start{Position: min(i, startsMax), ID: i})
-		y.Record(2, i, stamp.Stamp{Position: 5})
-		y.Record(2, i, stamp.Stamp{Position: 4}) // delayed
+		d.starts = withStart(d.starts, datadir.Start{Position: min(i, startsMax), ID: i})
+		d.Record(2, i, stamp.Stamp{Position: 5})
+		d.Record(2, i, stamp.Stamp{Position: 4}) // delayed
 	}
-	if len(y.starts) != startsMax || y.starts[0].ID != 1 {
-		t.Errorf("%d starts from %v on", len(y.starts), y.starts[0])
+	if len(d.starts) != startsMax || d.starts[0].ID != 1 {
+		t.Errorf("%d starts from %v on", len(d.starts), d.starts[0])
 	}
-	if len(y.peers) != peerStampsMax || y.Recorded(2, 0).Position != 0 || y.Recorded(2, peerStampsMax).Position != 5 {
-		t.Errorf("%d peers from %v on", len(y.peers), y.peers[0])
+	if len(d.peers) != peerStampsMax || d.Recorded(2, 0).Position != 0 || d.Recorded(2, peerStampsMax).Position != 5 {
+		t.Errorf("%d peers from %v on", len(d.peers), d.peers[0])
 	}
 	for i := range raft.GroupID(commitsMax + 1) {
-		y.storeCommit(datadir.Commit{Group: i})
-		y.storeFingerprint(lineage.Fingerprint{Group: i % 1000}, false)
+		d.storeCommit(datadir.Commit{Group: i})
+		d.storeFingerprint(lineage.Fingerprint{Group: i % 1000}, false)
 	}
-	if len(y.commits) != commitsMax || len(y.prints) != lineage.FingerprintsMax/2 {
-		t.Errorf("%d commit indexes, %d fingerprints", len(y.commits), len(y.prints))
+	if len(d.commits) != commitsMax || len(d.prints) != lineage.FingerprintsMax/2 {
+		t.Errorf("%d commit indexes, %d fingerprints", len(d.commits), len(d.prints))
 	}
 }
 
 func TestHandshakeDoesNotWaitForTheMarkerFile(t *testing.T) {
-	y := History{starts: []datadir.Start{{Position: 10, ID: 1}}}
-	y.markerMu.Lock() // as during a write to a stalled disk
-	if err := y.Verify(2, stamp.Stamp{Position: 5}); err != nil {
+	d := Detector{starts: []datadir.Start{{Position: 10, ID: 1}}}
+	d.markerMu.Lock() // as during a write to a stalled disk
+	if err := d.Verify(2, stamp.Stamp{Position: 5}); err != nil {
 		t.Error(err)
 	}
 }

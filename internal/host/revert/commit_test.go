@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"testing"
@@ -40,9 +40,9 @@ func TestCommitSurvivesRepair(t *testing.T) {
 		"a later entry":             {datadir.Commit{Index: 86, Term: 3}, true},
 		"a later term, lower index": {datadir.Commit{Index: 62, Term: 5}, true},
 	} {
-		y := History{commits: []datadir.Commit{lost}}
-		if y.storeCommit(c.Commit); (y.commits[0] != lost) != c.replaces {
-			t.Errorf("%s: stored %+v", name, y.commits[0])
+		d := Detector{commits: []datadir.Commit{lost}}
+		if d.storeCommit(c.Commit); (d.commits[0] != lost) != c.replaces {
+			t.Errorf("%s: stored %+v", name, d.commits[0])
 		}
 	}
 }

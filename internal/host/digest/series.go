@@ -16,9 +16,9 @@ type Digest struct {
 	Sum     uint64
 }
 
-// History has running sums of the digests of consecutive entries. The difference of two sums depends only on the
+// Series has running sums of the digests of consecutive entries. The difference of two sums depends only on the
 // entries between them, so members can compare it although they started to sum at different indexes.
-type History struct {
+type Series struct {
 	ID      uint64 // changes whenever the sums start over
 	Version uint32
 	Sums    []RunningSum // by ascending index
@@ -33,23 +33,23 @@ type RunningSum struct {
 const (
 	// SumDensity is how many sums are kept for each doubling of their distance from the last entry.
 	SumDensity = 16
-	// HistorySumsMax bounds the sums in a report. Thin leaves fewer, and a report with more is dropped.
-	HistorySumsMax = 64 * SumDensity
+	// ReportSumsMax bounds the sums in a report. Thin leaves fewer, and a report with more is dropped.
+	ReportSumsMax = 64 * SumDensity
 	// thinEvery is the number of entries between two calls of Thin.
 	thinEvery = 128
 )
 
-func (h *History) Last() raft.Index {
+func (h *Series) Last() raft.Index {
 	if len(h.Sums) == 0 {
 		return 0
 	}
 	return h.Sums[len(h.Sums)-1].Index
 }
 
-func (h *History) Reset() { *h = History{ID: h.ID + 1} }
+func (h *Series) Reset() { *h = Series{ID: h.ID + 1} }
 
 // Add adds the digest of entry i. The state machine has received no entry between the last one and i.
-func (h *History) Add(i raft.Index, t raft.Term, d Digest) {
+func (h *Series) Add(i raft.Index, t raft.Term, d Digest) {
 	if d.Version != 0 && d.Version != h.Version {
 		h.Reset()
 		h.Version, h.Sums = d.Version, []RunningSum{{Index: i - 1}}
@@ -78,7 +78,7 @@ func Mix64(x uint64) uint64 {
 
 // Thin keeps the first sum, and those at multiples of a power of two that grows with their age. So any two members keep
 // common indexes, however far apart they are.
-func (h *History) Thin() {
+func (h *Series) Thin() {
 	last, kept := h.Last(), h.Sums[:0]
 	for i, s := range h.Sums {
 		if i == 0 || bits.TrailingZeros64(uint64(s.Index)) >= bits.Len64(uint64(last-s.Index)/(2*SumDensity)) {
@@ -96,7 +96,7 @@ func (r Range) String() string {
 }
 
 // Compare returns the range in which two histories are comparable, and the parts of it in which they differ.
-func (h *History) Compare(o *History) (common Range, differing []Range) {
+func (h *Series) Compare(o *Series) (common Range, differing []Range) {
 	if h.Version != o.Version {
 		return common, nil
 	}
@@ -124,7 +124,7 @@ func (h *History) Compare(o *History) (common Range, differing []Range) {
 }
 
 // Agrees reports whether two histories are known to be equal in all of r.
-func (h *History) Agrees(o *History, r Range) bool {
+func (h *Series) Agrees(o *Series, r Range) bool {
 	common, differing := h.Compare(o)
 	return common.After <= r.After && r.Last <= common.Last &&
 		!slices.ContainsFunc(differing, func(d Range) bool { return d.After < r.Last && r.After < d.Last })
@@ -134,7 +134,7 @@ func (h *History) Agrees(o *History, r Range) bool {
 type Report struct {
 	Kind  byte
 	Acked raft.Index // in a response: the last index of the request
-	History
+	Series
 }
 
 // The kinds of a Report.
@@ -176,7 +176,7 @@ func DecodeReport(b []byte) (r Report, ok bool) {
 		i := r.Last() + raft.Index(step)
 		truncated := n <= 0 || m <= 0 || len(b) < n+m+8
 		outOfOrder := len(r.Sums) > 0 && i <= r.Last()
-		if truncated || outOfOrder || len(r.Sums) == HistorySumsMax {
+		if truncated || outOfOrder || len(r.Sums) == ReportSumsMax {
 			return r, false
 		}
 		r.Sums = append(r.Sums, RunningSum{i, raft.Term(term), binary.LittleEndian.Uint64(b[n+m:])})

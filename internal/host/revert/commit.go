@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"cmp"
@@ -25,21 +25,21 @@ type knownCommit struct {
 	log *raft.LogState // as recovered; nil once the core knows that Commit is committed
 }
 
-func (y *History) findCommit(id raft.GroupID) (int, bool) {
-	return slices.BinarySearchFunc(y.commits, id, func(c datadir.Commit, id raft.GroupID) int {
+func (d *Detector) findCommit(id raft.GroupID) (int, bool) {
+	return slices.BinarySearchFunc(d.commits, id, func(c datadir.Commit, id raft.GroupID) int {
 		return cmp.Compare(c.Group, id)
 	})
 }
 
 // loadCommit loads the commit index from before this Join.
 func (g *Group) loadCommit(log raft.LogState) {
-	y := g.history
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	i, ok := y.findCommit(g.id)
-	if ok && directory.Holds(log, snapshot.Meta{Index: y.commits[i].Index, Term: y.commits[i].Term}) {
+	d := g.history
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i, ok := d.findCommit(g.id)
+	if ok && directory.Holds(log, snapshot.Meta{Index: d.commits[i].Index, Term: d.commits[i].Term}) {
 		log.Runs = slices.Clone(log.Runs)
-		g.known = knownCommit{y.commits[i], &log}
+		g.known = knownCommit{d.commits[i], &log}
 	}
 }
 
@@ -62,14 +62,14 @@ func (g *Group) RecordCommit() {
 
 // storeCommit keeps a later commit that the log has lost. It may be the only evidence that this member had the newest
 // log: without it, reverted peers would resume from an older one.
-func (y *History) storeCommit(c datadir.Commit) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	switch i, ok := y.findCommit(c.Group); {
-	case ok && positionOf(c).Compare(positionOf(y.commits[i])) >= 0:
-		y.commits[i], y.dirty = c, true
-	case !ok && len(y.commits) < commitsMax:
-		y.commits, y.dirty = slices.Insert(y.commits, i, c), true
+func (d *Detector) storeCommit(c datadir.Commit) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch i, ok := d.findCommit(c.Group); {
+	case ok && positionOf(c).Compare(positionOf(d.commits[i])) >= 0:
+		d.commits[i], d.dirty = c, true
+	case !ok && len(d.commits) < commitsMax:
+		d.commits, d.dirty = slices.Insert(d.commits, i, c), true
 	}
 }
 

@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"errors"
@@ -29,7 +29,7 @@ type Config struct {
 	Logger *slog.Logger
 	Host   Host
 	// Report returns the result of LogReport, given the stamps and the fingerprints.
-	Report func(datadir.History) []byte
+	Report func(datadir.RevertEvidence) []byte
 }
 
 func (c *Config) identity() datadir.Identity { return datadir.Identity(c.Host.Identity()) }
@@ -50,8 +50,8 @@ const (
 	peerStampsMax = 1 << 10
 )
 
-// History implements stamp.Tracker, and owns the files "history" and "stopped".
-type History struct {
+// Detector implements stamp.Tracker, and owns the files "history" and "stopped".
+type Detector struct {
 	config   Config
 	starts   []datadir.Start // constant after RecordStart; the last is this start
 	position atomic.Uint64   // WAL position of the writer's latest batch; zero before the first
@@ -76,39 +76,39 @@ type History struct {
 }
 
 var (
-	_ stamp.Tracker     = (*History)(nil)
-	_ stamp.Directories = (*History)(nil)
+	_ stamp.Tracker     = (*Detector)(nil)
+	_ stamp.Directories = (*Detector)(nil)
 )
 
 // Open reads why the member has stopped. Unless there is a RevertError, call RecordStart next.
-func Open(c Config) (*History, error) {
+func Open(c Config) (*Detector, error) {
 	stopped, err := datadir.ReadStopped(c.FS, c.Dir, c.identity())
-	y := &History{config: c, stopped: stopped}
-	y.reverted.Store(len(stopped.Reverts) > 0)
-	return y, c.ignoreCorrupt(err)
+	d := &Detector{config: c, stopped: stopped}
+	d.reverted.Store(len(stopped.Reverts) > 0)
+	return d, c.ignoreCorrupt(err)
 }
 
 // RecordStart durably records this start, whose stamps the next start would not recognize without that.
-func (y *History) RecordStart(start datadir.Start) error {
-	c := &y.config
-	stored, err := datadir.ReadHistory(c.FS, c.Dir, c.identity())
+func (d *Detector) RecordStart(start datadir.Start) error {
+	c := &d.config
+	stored, err := datadir.ReadRevertEvidence(c.FS, c.Dir, c.identity())
 	if err := c.ignoreCorrupt(err); err != nil {
 		return err
 	}
 	stored.Starts = withStart(stored.Starts, start)
-	y.starts, y.peers, y.commits, y.prints = stored.Starts, stored.Peers, stored.Commits, stored.Fingerprints
+	d.starts, d.peers, d.commits, d.prints = stored.Starts, stored.Peers, stored.Commits, stored.Fingerprints
 	return stored.Write(c.FS, c.Dir, c.identity())
 }
 
 // WriteStarts writes the starts again, for a directory that has just been assigned to a cluster.
-func (y *History) WriteStarts(disk vfs.FS, id datadir.Identity) error {
-	return datadir.History{Starts: y.starts}.Write(disk, y.config.Dir, id)
+func (d *Detector) WriteStarts(disk vfs.FS, id datadir.Identity) error {
+	return datadir.RevertEvidence{Starts: d.starts}.Write(disk, d.config.Dir, id)
 }
 
 // EndAt records that no start has written the positions that a rebuilt WAL skips. Otherwise a directory that is
 // both reverted and corrupt, as a copy of a running member can be, would appear current.
 func EndAt(fsys vfs.FS, dir string, id datadir.Identity, position uint64) error {
-	stored, err := datadir.ReadHistory(fsys, dir, id)
+	stored, err := datadir.ReadRevertEvidence(fsys, dir, id)
 	if err != nil && !errors.Is(err, datadir.ErrCorrupt) {
 		return err
 	}
@@ -123,40 +123,40 @@ func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 }
 
 // Flush writes the history if it has changed. A failure is not fatal, because an outdated history is still true.
-func (y *History) Flush() {
-	y.mu.Lock()
-	if !y.dirty && !y.failing {
-		y.mu.Unlock()
+func (d *Detector) Flush() {
+	d.mu.Lock()
+	if !d.dirty && !d.failing {
+		d.mu.Unlock()
 		return
 	}
-	stored := datadir.History{Starts: y.starts, Peers: slices.Clone(y.peers), Commits: slices.Clone(y.commits)}
-	stored.Fingerprints = slices.Clone(y.prints)
-	y.dirty = false
-	y.mu.Unlock()
-	err := stored.Write(y.config.FS, y.config.Dir, y.config.identity())
-	if err != nil && !y.failing {
-		y.config.Logger.Warn("failed to write the history file; a reverted peer may go undetected after a restart",
+	stored := datadir.RevertEvidence{Starts: d.starts, Peers: slices.Clone(d.peers), Commits: slices.Clone(d.commits)}
+	stored.Fingerprints = slices.Clone(d.prints)
+	d.dirty = false
+	d.mu.Unlock()
+	err := stored.Write(d.config.FS, d.config.Dir, d.config.identity())
+	if err != nil && !d.failing {
+		d.config.Logger.Warn("failed to write the history file; a reverted peer may go undetected after a restart",
 			"error", err)
 	}
-	y.failing = err != nil
+	d.failing = err != nil
 }
 
 // Forget drops the history of a removed group.
-func (y *History) Forget(id raft.GroupID) {
-	y.mu.Lock()
-	if i, ok := y.findCommit(id); ok {
-		y.commits, y.dirty = slices.Delete(y.commits, i, i+1), true
+func (d *Detector) Forget(id raft.GroupID) {
+	d.mu.Lock()
+	if i, ok := d.findCommit(id); ok {
+		d.commits, d.dirty = slices.Delete(d.commits, i, i+1), true
 	}
-	y.prints, y.unsaved = withoutGroup(y.prints, id), withoutGroup(y.unsaved, id)
-	for i := range y.peerPrints {
-		y.peerPrints[i].prints = withoutGroup(y.peerPrints[i].prints, id)
+	d.prints, d.unsaved = withoutGroup(d.prints, id), withoutGroup(d.unsaved, id)
+	for i := range d.peerPrints {
+		d.peerPrints[i].prints = withoutGroup(d.peerPrints[i].prints, id)
 	}
-	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.group == id })
-	y.mu.Unlock()
-	y.markerMu.Lock()
-	defer y.markerMu.Unlock()
-	if i := slices.IndexFunc(y.stopped.LostWrites, func(l datadir.LostWrite) bool { return l.Group == id }); i >= 0 {
-		y.stopped.LostWrites = slices.Delete(y.stopped.LostWrites, i, i+1)
-		y.writeMarker()
+	d.forks = slices.DeleteFunc(d.forks, func(f fork) bool { return f.group == id })
+	d.mu.Unlock()
+	d.markerMu.Lock()
+	defer d.markerMu.Unlock()
+	if i := slices.IndexFunc(d.stopped.LostWrites, func(l datadir.LostWrite) bool { return l.Group == id }); i >= 0 {
+		d.stopped.LostWrites = slices.Delete(d.stopped.LostWrites, i, i+1)
+		d.writeMarker()
 	}
 }

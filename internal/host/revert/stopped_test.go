@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"testing"
@@ -19,11 +19,11 @@ func TestMarkerPrecedesTheHalt(t *testing.T) {
 	if err := disk.MkdirAll("data"); err != nil {
 		t.Fatal(err)
 	}
-	y := &History{config: Config{FS: disk, Dir: "data", Host: haltingHost(func() {
+	d := &Detector{config: Config{FS: disk, Dir: "data", Host: haltingHost(func() {
 		_, err := disk.CrashClone(memfs.CrashConfig{}).Open("data/stopped")
 		isMarked = err == nil
 	})}}
-	y.Supersede(2)
+	d.Supersede(2)
 	if !isMarked {
 		t.Error("the marker is not durable at the halt")
 	}

@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"slices"
@@ -29,22 +29,22 @@ func (g *Group) loadUnsaved(state raft.LogState, log lineage.EntryReader) {
 	}
 }
 
-func (y *History) addUnsaved(f lineage.Fingerprint) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	y.unsaved = append(y.unsaved[max(0, len(y.unsaved)+1-lineage.FingerprintsMax):], f)
-	for i := range y.peerPrints {
-		y.compareUnsaved(f, &y.peerPrints[i])
+func (d *Detector) addUnsaved(f lineage.Fingerprint) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.unsaved = append(d.unsaved[max(0, len(d.unsaved)+1-lineage.FingerprintsMax):], f)
+	for i := range d.peerPrints {
+		d.compareUnsaved(f, &d.peerPrints[i])
 	}
 }
 
 // compareUnsaved is compare for an entry that may be uncommitted. The caller holds mu.
-func (y *History) compareUnsaved(own lineage.Fingerprint, theirs *peerPrints) {
+func (d *Detector) compareUnsaved(own lineage.Fingerprint, theirs *peerPrints) {
 	repeatsTerm := func(f lineage.Fingerprint) bool {
 		// Most groups are in the same term. Without the first test, areForked would take half of a host's start.
 		return f.Group == own.Group && f.Term == own.Term && areForked(own, f)
 	}
 	if slices.ContainsFunc(theirs.prints, repeatsTerm) {
-		y.compare(own, theirs)
+		d.compare(own, theirs)
 	}
 }

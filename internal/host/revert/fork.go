@@ -1,4 +1,4 @@
-package history
+package revert
 
 import (
 	"slices"
@@ -35,11 +35,11 @@ type peerPrints struct {
 
 // loadFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
 func (g *Group) loadFingerprint(last raft.Index) {
-	y := g.history
+	d := g.history
 	g.prints.recovered = last
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	for _, f := range y.prints {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, f := range d.prints {
 		if f.Group == g.id && f.Sum >= lineage.SumCommand {
 			g.prints.latest = f
 		}
@@ -72,55 +72,55 @@ func (g *Group) recordFingerprint(f lineage.Fingerprint) {
 
 // storeFingerprint adds f. If its entry was recovered from the WAL, earlier handshakes missed it, so it is compared
 // now.
-func (y *History) storeFingerprint(f lineage.Fingerprint, recovered bool) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	if slices.Contains(y.prints, f) {
+func (d *Detector) storeFingerprint(f lineage.Fingerprint, recovered bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if slices.Contains(d.prints, f) {
 		return
 	}
-	y.prints, y.dirty = append(y.prints[max(0, len(y.prints)+1-lineage.FingerprintsMax/2):], f), true
-	for i := 0; recovered && i < len(y.peerPrints); i++ {
-		y.compare(f, &y.peerPrints[i])
+	d.prints, d.dirty = append(d.prints[max(0, len(d.prints)+1-lineage.FingerprintsMax/2):], f), true
+	for i := 0; recovered && i < len(d.peerPrints); i++ {
+		d.compare(f, &d.peerPrints[i])
 	}
 }
 
 // Fingerprints implements stamp.Tracker.
-func (y *History) Fingerprints() []lineage.Fingerprint {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	all := slices.Clone(y.prints)
-	for _, c := range y.commits[:min(len(y.commits), lineage.FingerprintsMax/2)] {
+func (d *Detector) Fingerprints() []lineage.Fingerprint {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := slices.Clone(d.prints)
+	for _, c := range d.commits[:min(len(d.commits), lineage.FingerprintsMax/2)] {
 		all = append(all, lineage.Fingerprint{Group: c.Group, Term: c.Term, Index: c.Index, Sum: lineage.SumPosition})
 	}
 	return all
 }
 
 // Compare implements stamp.Tracker.
-func (y *History) Compare(peer raft.NodeID, prints []lineage.Fingerprint) {
-	own, theirs := y.Fingerprints(), peerPrints{peer, prints}
+func (d *Detector) Compare(peer raft.NodeID, prints []lineage.Fingerprint) {
+	own, theirs := d.Fingerprints(), peerPrints{peer, prints}
 	if !lineage.Compare(lineage.OfFingerprints(own...), lineage.OfFingerprints(prints...)).Is(lineage.Forked) {
 		own = nil // the search for the forked groups would hold the lock for long
 	}
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.peer == peer }) // it may have been replaced
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.forks = slices.DeleteFunc(d.forks, func(f fork) bool { return f.peer == peer }) // it may have been replaced
 	for _, f := range own {
-		y.compare(f, &theirs)
+		d.compare(f, &theirs)
 	}
-	for _, f := range y.unsaved {
-		y.compareUnsaved(f, &theirs)
+	for _, f := range d.unsaved {
+		d.compareUnsaved(f, &theirs)
 	}
-	y.forked.Store(len(y.forks) > 0)
-	y.peerPrints = slices.DeleteFunc(y.peerPrints, func(p peerPrints) bool { return p.peer == peer })
-	y.peerPrints = append(y.peerPrints[max(0, len(y.peerPrints)+1-peerStampsMax):], theirs)
+	d.forked.Store(len(d.forks) > 0)
+	d.peerPrints = slices.DeleteFunc(d.peerPrints, func(p peerPrints) bool { return p.peer == peer })
+	d.peerPrints = append(d.peerPrints[max(0, len(d.peerPrints)+1-peerStampsMax):], theirs)
 }
 
 // compare records a fork if own conflicts with one of theirs. The caller holds mu.
-func (y *History) compare(own lineage.Fingerprint, theirs *peerPrints) {
+func (d *Detector) compare(own lineage.Fingerprint, theirs *peerPrints) {
 	if areForked(own, theirs.prints...) {
 		theirs.prints = withoutGroup(theirs.prints, own.Group)
-		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group, forkProven})
-		y.forked.Store(true)
+		d.forks = append(d.forks[max(0, len(d.forks)+1-commitsMax):], fork{theirs.peer, own.Group, forkProven})
+		d.forked.Store(true)
 	}
 }
 
@@ -159,16 +159,16 @@ func hasOtherEntry(request *raft.AppendEntries, own lineage.Fingerprint) bool {
 // IsForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state
 // machine is faulty, and ErrDiverged would cause the only copy of a lost write to be replaced.
 func (g *Group) IsForkedFrom(peer raft.NodeID) bool {
-	y := g.history
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	return y.findFork(peer, g.id) != nil
+	d := g.history
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.findFork(peer, g.id) != nil
 }
 
 // findFork returns nil if there is none. The caller holds mu.
-func (y *History) findFork(peer raft.NodeID, group raft.GroupID) *fork {
-	for i := range y.forks {
-		if f := &y.forks[i]; f.peer == peer && f.group == group {
+func (d *Detector) findFork(peer raft.NodeID, group raft.GroupID) *fork {
+	for i := range d.forks {
+		if f := &d.forks[i]; f.peer == peer && f.group == group {
 			return f
 		}
 	}
