@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/data"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
@@ -72,8 +72,8 @@ func testProcessForceNewCluster(t *testing.T) {
 		!strings.Contains(got.out, "The other members are") {
 		t.Errorf("the survivor's data directory: %+v", got)
 	}
-	var before, after snapshot.DataDirJSON
-	read := func(to *snapshot.DataDirJSON) {
+	var before, after data.DataDirJSON
+	read := func(to *data.DataDirJSON) {
 		t.Helper()
 		got := try(t, "", "folder", survivor.Dir, "-w", "json")
 		if err := json.Unmarshal([]byte(got.out), to); err != nil {

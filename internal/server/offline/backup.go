@@ -4,9 +4,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/badinput"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -39,4 +42,21 @@ func WriteRevisions(history *kv.Revisions, path string) error {
 		return err
 	}
 	return etcddata.Publish(f.Name(), path)
+}
+
+// CheckSalvageTarget returns an error unless the salvaged data of dir may be written to file.
+func CheckSalvageTarget(dir, file string) error {
+	if _, err := os.Lstat(file); err == nil {
+		return badinput.Errorf("%s already exists, and may be a better backup: choose another name", file)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return badinput.Errorf("cannot write %s: %w", file, err)
+	}
+	if _, err := os.Stat(filepath.Dir(file)); err != nil {
+		return badinput.Errorf("cannot write %s: %w", file, err)
+	}
+	absDir, _ := filepath.Abs(dir)
+	if abs, _ := filepath.Abs(file); strings.HasPrefix(abs, absDir+string(filepath.Separator)) {
+		return badinput.Errorf("%s is inside the data directory: write it elsewhere, if possible to another disk", file)
+	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/balsa-raft/balsa/internal/base/badinput"
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
@@ -43,9 +44,21 @@ type ExitError struct {
 func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
 
+// ExitCode returns the exit code for a command's error, and whether the error has one of its own.
+func ExitCode(err error) (code int, hasCode bool) {
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		return exit.Code, true
+	}
+	if errors.As(err, new(*badinput.Error)) {
+		return ExitInput, true
+	}
+	return ExitFailure, false
+}
+
 // WithExitCode attaches the exit code for the error's condition, if there is one.
 func WithExitCode(err error) error {
-	if code := condition.Of(err).ExitCode(); code != ExitFailure && !errors.As(err, new(*ExitError)) {
+	_, hasCode := ExitCode(err)
+	if code := condition.Of(err).ExitCode(); code != ExitFailure && !hasCode {
 		return &ExitError{code, err}
 	}
 	return err
@@ -53,7 +66,7 @@ func WithExitCode(err error) error {
 
 // WithHint adds advice to the most common startup errors.
 func WithHint(err error) error {
-	if errors.As(err, new(*ExitError)) {
+	if _, hasCode := ExitCode(err); hasCode {
 		return err // it already has advice
 	}
 	return platform.Remedy(err)

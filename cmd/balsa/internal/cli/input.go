@@ -8,11 +8,9 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/bounded"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 	"github.com/balsa-raft/balsa/internal/textfile"
 )
-
-// ErrInterrupted is the error of a command that was stopped, for example with Ctrl-C, before it did anything.
-var ErrInterrupted = errors.New("interrupted: nothing was done")
 
 // InterruptibleReader is a reader that fails when Ctx is done. A terminal read blocks until the line is complete, so
 // without this Ctrl-C would not stop a command that reads standard input.
@@ -25,7 +23,7 @@ type InterruptibleReader struct {
 
 func (in *InterruptibleReader) Read(b []byte) (int, error) {
 	if in.Ctx.Err() != nil {
-		return 0, ErrInterrupted
+		return 0, interrupt.ErrNothingDone
 	}
 	type result struct {
 		n   int
@@ -46,7 +44,7 @@ func (in *InterruptibleReader) Read(b []byte) (int, error) {
 	case r := <-read:
 		return copy(b, buffer[:r.n]), r.err
 	case <-in.Ctx.Done():
-		return 0, ErrInterrupted
+		return 0, interrupt.ErrNothingDone
 	}
 }
 

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/internal/base/escape"
 )
 
@@ -33,3 +36,23 @@ type oneLineError struct{ cause error }
 
 func (e oneLineError) Error() string { return escape.Line(e.cause.Error()) }
 func (e oneLineError) Unwrap() error { return e.cause }
+
+// Counted returns a number and a noun, such as "1,000 keys".
+func Counted(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return humanize.Comma(n) + " " + noun
+}
+
+// AddFormatFlag adds --write-out, and returns a function that reports whether it is json.
+func AddFormatFlag(cmd *cobra.Command) (isJSON func() bool) {
+	format := cmd.Flags().StringP("write-out", "w", "simple", "output format: simple or json")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *format != "simple" && *format != "json" {
+			return InputError("--write-out %q must be simple or json", *format)
+		}
+		return nil
+	}
+	return func() bool { return *format == "json" }
+}

@@ -11,20 +11,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
-	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // Client holds the settings with which commands connect to a cluster. Its flags are etcdctl's.
@@ -244,7 +246,7 @@ func (c *Client) tryEach(ctx context.Context, repeatable bool,
 	for _, endpoint := range c.Endpoints {
 		conn, err := c.connect(ctx, endpoint, repeatable)
 		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-			return cli.ErrInterrupted
+			return interrupt.ErrNothingDone
 		}
 		if err != nil {
 			failures = append(failures, err)
@@ -420,3 +422,6 @@ func (e *UnreachableError) Error() string {
 	}
 	return fmt.Sprintf("cannot reach %s (%s)", strings.Join(all, "; "), e.Hint)
 }
+
+// NoTimeout is the default of --command-timeout for requests that take time in proportion to the size of the store.
+const NoTimeout = 30 * 24 * time.Hour

@@ -7,15 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/base/suggest"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // doctor is "balsa doctor" with its flags.
@@ -71,7 +73,7 @@ func (d *doctor) run(
 	e := examine(ctx, &d.client)
 	switch {
 	case ctx.Err() != nil:
-		return cli.ErrInterrupted
+		return interrupt.ErrNothingDone
 	case errors.Is(e.err, client.ErrApplication):
 		return e.err // the command continues as for an application
 	case e.hasNoReports() && e.err != nil && e.wasDenied():

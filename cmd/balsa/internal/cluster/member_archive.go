@@ -9,15 +9,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 func memberArchiveCommand(a *cli.App) *cobra.Command {
@@ -55,7 +57,7 @@ func archiveIfRemoved(ctx context.Context, a *cli.App, c *client.Client, dir str
 	r, err := awaitRoster(ctx, c)
 	switch {
 	case ctx.Err() != nil:
-		return cli.ErrInterrupted
+		return interrupt.ErrNothingDone
 	case err != nil: // failing here would prevent a restart after a full cluster shutdown
 		cli.Linef(a.Stdout, "Kept %s: failed to list the members: %v", dir, err)
 	case r.Cluster != cluster:

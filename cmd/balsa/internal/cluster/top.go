@@ -9,14 +9,16 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 )
 
 // topFlags are the flags of "balsa top".
@@ -221,7 +223,7 @@ func fetchSpace(ctx context.Context, c *client.Client, q *usagepb.Question) (*us
 			err = client.CallError(err, true)
 		}
 		if ctx.Err() != nil {
-			return nil, cli.ErrInterrupted
+			return nil, interrupt.ErrNothingDone
 		}
 		errs = append(errs, err)
 	}

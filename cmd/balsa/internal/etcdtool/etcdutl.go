@@ -10,17 +10,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
-	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/server/etcddata"
-	"github.com/balsa-raft/balsa/internal/server/offline/backup"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/offlinecli"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 const lockWaitDefault = 10 * time.Second
@@ -57,7 +59,7 @@ func (u *etcdutl) whenStopped(ctx context.Context, do func() error) error {
 func (u *etcdutl) inspect(cmd *cobra.Command, path string, o backup.Options,
 	show func(*client.Printer, *kv.Store, backup.Info) error) error {
 	p := &client.Printer{W: u.app.Stdout, Format: text(cmd.Flags(), "write-out"), AsTool: true}
-	path = snapshot.SourceOf(path)
+	path = offline.SourceOf(path)
 	_, missing := os.Stat(path)
 	if err := cmp.Or(missing, checkFormat(p.Format)); err != nil {
 		return failure(err)
@@ -77,8 +79,8 @@ func (u *etcdutl) inspect(cmd *cobra.Command, path string, o backup.Options,
 		}
 		return store, err
 	}
-	return failure(snapshot.WithStore(cmd.Context(), load, func(s *kv.Store) error {
-		snapshot.WarnOfDoubts(u.app, path, info)
+	return failure(offline.WithStore(cmd.Context(), load, func(s *kv.Store) error {
+		offlinecli.WarnOfDoubts(u.app, path, info)
 		return show(p, s, info)
 	}))
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -51,7 +51,7 @@ func (u *etcdutl) defragCommand() *cobra.Command {
 
 func (u *etcdutl) defrag(ctx context.Context, dir string) error {
 	err := u.whenStopped(ctx, func() error {
-		if snapshot.IsBalsaDir(dir) {
+		if offline.IsBalsaDir(dir) {
 			return checkStopped(dir)
 		}
 		if _, err := os.Stat(dbOf(dir)); err != nil {
@@ -105,12 +105,12 @@ func migrate(dir, target string, force bool) error {
 	switch current, err := schemaOf(dir); {
 	case err != nil, current == target:
 		return err
-	case force && !snapshot.IsBalsaDir(dir):
+	case force && !offline.IsBalsaDir(dir):
 	case !strings.HasPrefix(target, "3."):
 		return errors.New(noPlan + "changing major storage version is not supported")
 	case !slices.Contains(schemas, target), !slices.Contains(schemas, current):
 		return errors.New(noPlan + `version "3.8.0" is not supported`)
-	case snapshot.IsBalsaDir(dir):
+	case offline.IsBalsaDir(dir):
 		return fmt.Errorf(`cannot downgrade storage, %s is Balsa's data directory: to run etcd on it, use "balsa `+
 			`migrate rollback"`, dir)
 	case target < current:
@@ -124,7 +124,7 @@ func migrate(dir, target string, force bool) error {
 }
 
 func schemaOf(dir string) (string, error) {
-	if snapshot.IsBalsaDir(dir) {
+	if offline.IsBalsaDir(dir) {
 		return apiVersion(), checkStopped(dir)
 	}
 	if _, err := os.Stat(dbOf(dir)); err != nil {

@@ -14,11 +14,15 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/newmember"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/offline/manualrestore"
+	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 )
 
@@ -54,7 +58,7 @@ func (u *etcdutl) restore(ctx context.Context, fs *pflag.FlagSet, path string) e
 	if err := u.completeFlags(fs); err != nil {
 		return err
 	}
-	source := snapshot.SourceOf(path)
+	source := offline.SourceOf(path)
 	err := u.whenStopped(ctx, func() error { return u.restoreFrom(ctx, fs, source) })
 	// Given member/snap/db, Restore also reads a running member. Try that only after the wait, or the last writes of a
 	// server that is stopping would be lost.
@@ -75,27 +79,24 @@ func (u *etcdutl) restore(ctx context.Context, fs *pflag.FlagSet, path string) e
 
 // restoreFrom makes one attempt, and logs its result.
 func (u *etcdutl) restoreFrom(ctx context.Context, fs *pflag.FlagSet, source string) error {
-	bump, err := snapshot.ParseBump(text(fs, "bump-revision"))
+	bump, err := newmember.ParseBump(text(fs, "bump-revision"))
 	if err != nil {
 		return err
 	}
 	history := detach.History{Raise: bump, KeepLeases: isOn(fs, "keep-leases"), IsExactCopy: isOn(fs, "exact-copy")}
-	request := snapshot.RestoreRequest{
-		Source:        source,
-		SkipHashCheck: isOn(fs, "skip-hash-check"),
-		ServerFlags:   serverFlagsOf(fs),
-		History:       history,
-		Warnings:      logWriter{u.app, "warn"},
-	}
 	app := *u.app
 	app.Stdout = io.Discard
 	app.Stderr = logWriter{u.app, "info"}
 	app.Environ = u.environWithoutEtcd
-	restored, err := snapshot.Restore(ctx, &app, request)
+	member, err := newmember.Load(&app, logWriter{u.app, "warn"}, serverFlagsOf(fs), restore.Options{History: history})
 	if err != nil {
 		return err
 	}
-	u.logRestore(fs, restored.Dir)
+	from := manualrestore.Snapshot{Path: source, SkipHashCheck: isOn(fs, "skip-hash-check")}
+	if _, err := snapshot.Restore(ctx, &app, member, from); err != nil {
+		return err
+	}
+	u.logRestore(fs, member.Config.Dir)
 	return nil
 }
 

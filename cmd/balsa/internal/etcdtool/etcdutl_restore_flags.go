@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/offline"
 )
 
 // completeFlags checks the flags, and sets those whose defaults differ from balsa's.
@@ -32,7 +32,7 @@ func (u *etcdutl) completeFlags(fs *pflag.FlagSet) error {
 		return nil
 	}
 	name := text(fs, "name")
-	if snapshot.IsBalsaDir(name + ".balsa") {
+	if offline.IsBalsaDir(name + ".balsa") {
 		return fmt.Errorf("%s.balsa exists, and a server would prefer it to %[1]s.etcd: move it away, or set "+
 			"--data-dir", name)
 	}

@@ -7,13 +7,15 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 )
 
 // putFlags are the flags of put, on the command line and in a transaction.
@@ -69,7 +71,7 @@ func (v *valueInput) read() ([]byte, error) {
 	}
 	value, err := v.app.ReadValue(v.ctx)
 	switch {
-	case errors.Is(err, cli.ErrInterrupted), errors.Is(err, bounded.ErrTooLarge):
+	case errors.Is(err, interrupt.ErrNothingDone), errors.Is(err, bounded.ErrTooLarge):
 		return nil, err
 	case err != nil:
 		return nil, fmt.Errorf("cannot read the value: %w", err)

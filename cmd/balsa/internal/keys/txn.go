@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 )
 
 // TxnCommand returns "balsa txn".
@@ -47,8 +49,8 @@ You can compare version, create and mod (numbers), value (text) and lease
 				prompt = func(s string) { fmt.Fprintln(a.Stderr, s) }
 			}
 			r, err := readTxn(a.TextInput(cmd.Context()), prompt)
-			if errors.Is(err, cli.ErrInterrupted) {
-				return cli.ErrInterrupted
+			if errors.Is(err, interrupt.ErrNothingDone) {
+				return interrupt.ErrNothingDone
 			}
 			if err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/bounded"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 )
 
 const (
@@ -77,7 +78,7 @@ func (l *TxnLines) next() (string, error) {
 	switch {
 	case err == nil:
 		return strings.TrimSpace(line), nil
-	case err == io.EOF, errors.Is(err, cli.ErrInterrupted):
+	case err == io.EOF, errors.Is(err, interrupt.ErrNothingDone):
 		return "", err
 	case errors.Is(err, bounded.ErrTooLarge):
 		return "", cli.InputError("%w, and nothing was changed: check standard input, or divide the transaction", err)

@@ -9,10 +9,12 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/spf13/pflag"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/bounded"
-	"github.com/spf13/pflag"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 )
 
 // watchInteractive reads commands from standard input: a line starts a concurrent watch, or requests progress. An error
@@ -33,7 +35,7 @@ func watchInteractive(ctx context.Context, a *cli.App, c *client.Client, args, f
 	for {
 		line, err := bounded.ReadLine(lines, "a line", cli.InputBytesMax)
 		switch {
-		case errors.Is(err, cli.ErrInterrupted):
+		case errors.Is(err, interrupt.ErrNothingDone):
 			return nil
 		case err != nil && err != io.EOF:
 			return cli.InputError("cannot read standard input: %w", err)

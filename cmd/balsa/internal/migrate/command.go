@@ -1,5 +1,5 @@
-// Package migrate implements "balsa migrate check", which inspects a running etcd cluster before its members are
-// restarted as Balsa.
+// Package migrate implements "balsa migrate": "check" inspects a running etcd cluster before its members are restarted
+// as Balsa, and "rollback" turns their data directories into etcd's again.
 package migrate
 
 import (
@@ -15,7 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
@@ -27,7 +26,7 @@ func Command(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	client.AddParentFlags(a, cmd)
-	cmd.AddCommand(checkCommand(a), snapshot.RollbackCommand(a))
+	cmd.AddCommand(checkCommand(a), rollbackCommand(a))
 	return cmd
 }
 

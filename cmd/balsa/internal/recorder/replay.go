@@ -14,14 +14,16 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/incident"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 	"github.com/balsa-raft/balsa/internal/page"
 	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/spf13/cobra"
 )
 
 const (
@@ -121,7 +123,7 @@ func replayAll(ctx context.Context, f io.Reader, each func(*recording.Replay, re
 		}
 		each(p, s)
 	}
-	return "", cli.ErrInterrupted
+	return "", interrupt.ErrNothingDone
 }
 
 func (r *replayer) inRange(s recording.Step) bool {

@@ -3,21 +3,25 @@ package root
 import (
 	"slices"
 
+	"github.com/spf13/cobra"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/bench"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/data"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/devcluster"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/keys"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/migrate"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/recorder"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/recover"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/simulate"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
-	"github.com/spf13/cobra"
 )
 
 // The groups of commands in the help.
@@ -61,12 +65,12 @@ var topCommands = []topCommand{
 	{[]string{"alarm"}, groupOperate, cluster.AlarmCommand},
 	{[]string{"compact", "compaction"}, groupOperate, keys.CompactCommand},
 	{[]string{"defrag"}, groupOperate, cluster.DefragCommand},
-	{[]string{"folder"}, groupOperate, snapshot.FolderCommand},
+	{[]string{"folder"}, groupOperate, data.FolderCommand},
 	{[]string{"undo"}, groupRecover, undo.Command},
-	{[]string{"backup"}, groupRecover, snapshot.BackupCommand},
+	{[]string{"backup"}, groupRecover, backup.Command},
 	{[]string{"snapshot"}, groupRecover, snapshot.Command},
-	{[]string{"recover"}, groupRecover, snapshot.RecoverCommand},
-	{[]string{"data"}, groupRecover, snapshot.DataCommand},
+	{[]string{"recover"}, groupRecover, recover.Command},
+	{[]string{"data"}, groupRecover, data.Command},
 	{[]string{"certs"}, groupSecure, pki.Command},
 	{[]string{"auth"}, groupSecure, users.AuthCommand},
 	{[]string{"user"}, groupSecure, users.UserCommand},

@@ -35,9 +35,9 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 // runIfValid is Run, except that it leaves invalid input for the caller to report.
 func runIfValid(ctx context.Context, a *cli.App, args []string) (code int, isValid bool) {
 	err := execute(ctx, a, args)
-	if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Code == cli.ExitInput {
+	if code, _ := cli.ExitCode(err); code == cli.ExitInput {
 		a.ToolLog("warn", "the command line is not one of Balsa's own either", err)
-		return exit.Code, false
+		return code, false
 	}
 	return report(a, err), true
 }
@@ -62,11 +62,8 @@ func report(a *cli.App, err error) int {
 		err = logging.Exit(serverlog.New(a.Stderr, slog.LevelInfo, "json"), err, false)
 	}
 	logging.PrintError(a.Stderr, err)
-	var withCode *cli.ExitError
-	if errors.As(err, &withCode) {
-		return withCode.Code
-	}
-	return cli.ExitFailure
+	code, _ := cli.ExitCode(err)
+	return code
 }
 
 // newRoot returns the root command, without subcommands.

@@ -2,90 +2,116 @@ package snapshot
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/newmember"
+	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/server/offline/archives"
+	"github.com/balsa-raft/balsa/internal/server/offline/manualrestore"
 )
 
-// RestoreRequest describes a restore, whichever command line it comes from.
-type RestoreRequest struct {
-	Source        string // a snapshot file, or a data directory
-	EtcdWAL       string // the --wal-dir of the etcd in Source, if it had one
-	SkipHashCheck bool   // accept a file without a checksum
+func restoreCommand(a *cli.App) *cobra.Command {
+	var flags newmember.Flags
+	var from manualrestore.Snapshot
+	cmd := &cobra.Command{
+		Use:   "restore FILE|DIR",
+		Short: "Restore a backup into the data directory of a new cluster",
+		Long: `Create the data directory for a member of a new cluster from a backup. FILE is a
+snapshot from "balsa snapshot save" or etcdctl; DIR is the data directory of a
+stopped Balsa or etcd server. For a copy of a running member, the command
+restores the newest consistent state.
 
-	// ServerFlags are flags of "balsa server", by name. The environment and the configuration file add to them.
-	ServerFlags  map[string]string
-	History      detach.History
-	WithoutUsers bool
-	Drill        bool
+For several members, run the command on each host with the same FILE and the
+same --initial-cluster, or restore one member and let the others join it. The
+command reads the flags, variables and configuration file of "balsa server":
+pass the ones that the server will start with.
 
-	// Warnings gets each warning in one write. The progress and other notes go to the App's standard error.
-	Warnings io.Writer
+` + newmember.Help,
+		Args: cli.ArgCount(1, 1, "snapshot restore FILE|DIR --data-dir DIR [flags]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if from.Path = args[0]; strings.Contains(from.Path, "://") {
+				return cli.InputError(`snapshot restore takes a file or a directory: for a URL, use "%s backup `+
+					`restore"`, a.Program)
+			}
+			member, err := flags.Load(a, cmd)
+			if err != nil {
+				return err
+			}
+			restored, err := Restore(cmd.Context(), a, member, from)
+			if err != nil {
+				return err
+			}
+			same, how := remedy.Args{Flags: strings.Join(member.SameStateFlags(restored), " ")}, "from the same backup"
+			if same.Flags != "" {
+				how += ", with {command},"
+			}
+			member.PrintNextSteps(cmd, restored, same.Do(remedy.RestoreOthers, how))
+			return nil
+		},
+	}
+	flags.Register(cmd)
+	fs := cmd.Flags()
+	fs.BoolVar(&from.SkipHashCheck, "skip-hash-check", false,
+		"accept a file without a checksum, such as a copy of etcd's db file")
+	fs.StringVar(&from.EtcdWAL, "etcd-wal-dir", "", "WAL directory of the etcd in DIR, if it used --wal-dir")
+	return cmd
 }
 
-// Restored describes the data directory that a restore has created.
-type Restored struct {
-	restore.Result
-	Dir    string
-	member *newMember
-}
-
-// Restore creates the data directory for a member of a new cluster. It implements "snapshot restore" for balsa, etcdutl
-// and etcdctl.
-//
-// An error has balsa's text and exit code. These give its cause:
-//
-//	condition.Invalid       the server's settings
-//	*restore.TargetError    the data directory to create
-//	*restore.SourceError    the source
-func Restore(ctx context.Context, a *cli.App, request RestoreRequest) (Restored, error) {
-	member, err := loadNewMember(a, request)
+// Restore calls manualrestore.FromSnapshot, and prints its result. It is "snapshot restore" for balsa, etcdutl and
+// etcdctl.
+func Restore(
+	ctx context.Context, a *cli.App, m *newmember.Member, from manualrestore.Snapshot,
+) (manualrestore.Restored, error) {
+	restored, err := manualrestore.FromSnapshot(ctx, m.Env, m.Target, from)
 	if err != nil {
-		return Restored{}, err
+		return restored, err
 	}
-	hasArchive := member.backupURL != ""
-	keepsRevisions := request.History.IsExactCopy
-	if hasArchive && !keepsRevisions {
-		member.options.Above = archivedRevision(ctx, a, request.Warnings, member.backupURL)
-	}
-
-	source := newRestoreSource(a, request)
-	progress := newByteProgress(a, "reading "+request.Source)
-	from := restore.Snapshot{
-		Path:          source.path,
-		EtcdWAL:       request.EtcdWAL,
-		SkipHashCheck: request.SkipHashCheck,
-		Progress:      progress.update,
-		Fallback:      source.readLiveCopy,
-		OnRead:        source.noteDoubts,
-	}
-	restored, err := member.create(ctx, a, progress, func(o restore.Options) (restore.Result, error) {
-		return restore.FromSnapshot(ctx, member.config, from, o)
-	})
-	if errors.Is(err, restore.ErrNoChecksum) {
-		return Restored{}, noChecksum(request.Source)
-	}
-	if err != nil {
-		return Restored{}, err
-	}
-
-	sourceRevision := restored.Revision - restored.Raised
-	source.printRevision(sourceRevision)
-	// Without a revision the archive is empty, or its error was reported, and a second timeout would add nothing.
-	archiveMayHaveWrites := hasArchive && (keepsRevisions || member.options.Above > 0)
-	if archiveMayHaveWrites && !request.Drill {
-		warnOfArchivedWrites(ctx, a, request, member.backupURL, sourceRevision)
+	m.PrintRestored(restored)
+	printSource(a, m, restored.Source, restored.SourceRevision())
+	if restored.ArchiveMayHaveWrites {
+		warnOfArchivedWrites(ctx, m, from.Path, restored.SourceRevision())
 	}
 	return restored, nil
 }
 
-// noChecksum replaces restore.ErrNoChecksum with advice that names the flag.
-func noChecksum(source string) error {
-	advice := fmt.Errorf("%s has no checksum: if it is a copy of etcd's db file, add --skip-hash-check; if it "+
-		"was saved as a snapshot, it is truncated: use another copy", source)
-	return cli.InputError("%w", &restore.SourceError{Err: advice, NeedsChecksum: true})
+// printSource says which revision of a data directory was restored. etcdutl logs only the standard error.
+func printSource(a *cli.App, m *newmember.Member, s manualrestore.Source, revision int64) {
+	for _, doubt := range s.Doubts {
+		m.Env.Warnf("%s.", doubt)
+	}
+	if s.LiveCopy != "" {
+		m.Env.Warnf("restored revision %d of %s: %s", revision, s.Path, s.LiveCopy)
+	} else if info, err := os.Stat(s.Path); err == nil && info.IsDir() {
+		cli.Linef(a.Stderr, "Restored revision %d of %s.", revision, s.Path)
+	}
+	for _, warning := range s.LogWarnings {
+		m.Env.Warnf("%s", warning)
+	}
+}
+
+// warnOfArchivedWrites compares the source of a restore, which has this revision, with the archive's current history.
+func warnOfArchivedWrites(ctx context.Context, m *newmember.Member, source string, revision int64) {
+	archived, err := archives.NewestRevision(ctx, m.Env, m.BackupURL)
+	if err != nil {
+		m.Env.Warnf("cannot tell whether the archive has writes that %s lacks: %v", source, err)
+		return
+	}
+	fmt.Fprintf(m.Warnings, "Warning: %s To see what the archive can restore, run:\n  %s backup list %s\n",
+		describeSourceLoss(escape.Line(source), revision, archived), m.Env.Program, cli.Quote(m.BackupURL))
+}
+
+// describeSourceLoss never says that nothing is lost: only a position in the archived log could show that.
+func describeSourceLoss(source string, revision, archived int64) string {
+	if archived > revision {
+		return fmt.Sprintf("the archive has revision %d, and %s only %d. The restored cluster lacks any writes in "+
+			"between.", archived, source, revision)
+	}
+	return fmt.Sprintf("cannot tell whether the archive, at revision %d, has writes that %s, at revision %d, lacks: "+
+		"changes of leases, users and roles have no revision.", archived, source, revision)
 }

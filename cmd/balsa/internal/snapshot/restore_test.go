@@ -1,22 +1,14 @@
 package snapshot
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
+	"strings"
 	"testing"
-
-	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
-func TestChownNamesLinkTargets(t *testing.T) {
-	dir := t.TempDir()
-	volume, err := filepath.EvalSymlinks(t.TempDir())
-	err = errors.Join(err, os.Symlink(volume, filepath.Join(dir, "wal")), os.Mkdir(filepath.Join(dir, "store"), 0o700))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, want := chownCommand(dir), "chown -R USER: "+shell.Path(dir)+" "+shell.Path(volume); got != want {
-		t.Errorf("got %q, want %q", got, want)
+func TestSourceLoss(t *testing.T) {
+	for archived, want := range map[int64]string{4: "cannot tell", 5: "cannot tell", 6: "lacks any writes"} {
+		if got := describeSourceLoss("backup.db", 5, archived); !strings.Contains(got, want) {
+			t.Errorf("archive at revision %d: %q, want %q", archived, got, want)
+		}
 	}
 }

@@ -10,24 +10,23 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/offlinecli"
+	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 )
 
-// saveTimeout is effectively unlimited: a snapshot takes time in proportion to its size.
-const saveTimeout = 30 * 24 * time.Hour
-
-func snapshotSaveCommand(a *cli.App) *cobra.Command {
-	s := &saver{app: a, client: &client.Client{}, local: a.Tool != ""}
+func saveCommand(a *cli.App) *cobra.Command {
+	s := &saver{app: a, client: &client.Client{}, Download: backup.Download{IsLocal: a.Tool != ""}}
 	cmd := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Back up a running cluster to a file",
@@ -45,13 +44,13 @@ output. A pipe or a character device is written in the same way.`,
 		Args: cli.ArgCount(1, 1, "snapshot save FILE [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("command-timeout") {
-				s.client.Timeout = saveTimeout
+				s.client.Timeout = client.NoTimeout
 			}
-			return s.save(cmd.Context(), args[0])
+			return s.run(cmd.Context(), args[0])
 		},
 	}
 	if a.Tool == "" {
-		cmd.Flags().BoolVar(&s.local, "local", false, "accept a member's own state if it has no quorum")
+		cmd.Flags().BoolVar(&s.IsLocal, "local", false, "accept a member's own state if it has no quorum")
 	}
 	client.AddFlags(a, cmd, s.client)
 	return cmd
@@ -61,14 +60,10 @@ output. A pipe or a character device is written in the same way.`,
 type saver struct {
 	app    *cli.App
 	client *client.Client
-	local  bool
-
-	// Of the saved snapshot:
-	info          backup.Info
-	serverVersion string
+	backup.Download
 }
 
-func (s *saver) save(ctx context.Context, path string) error {
+func (s *saver) run(ctx context.Context, path string) error {
 	// Standard output is for containers: "kubectl cp" needs tar, which the images lack.
 	if path == "-" && s.app.Tool == "" {
 		return s.saveToStream(ctx, s.app.Stdout)
@@ -79,7 +74,7 @@ func (s *saver) save(ctx context.Context, path string) error {
 	if isSameFile(s.app.Stdout, path) { // a message would become a part of the snapshot
 		return s.saveToStream(ctx, s.app.Stdout)
 	}
-	f, err := openOutput(ctx, path, os.O_APPEND)
+	f, err := cli.OpenOutput(ctx, path, os.O_APPEND)
 	if err != nil {
 		return err
 	}
@@ -121,12 +116,8 @@ func (s *saver) saveToStream(ctx context.Context, w io.Writer) error {
 	if s.app.IsTerminal(w) {
 		return cli.InputError(`a terminal would corrupt the snapshot: redirect the output, and omit -t from "exec"`)
 	}
-	temp := &tempDir{}
-	if err := temp.make(); err != nil {
-		return fmt.Errorf("%w: set TMPDIR to a writable directory", err)
-	}
-	path := filepath.Join(temp.dir, "snapshot.db")
-	return withTempDir(ctx, temp, func() error {
+	return offline.WithTempDir(ctx, func(dir string) error {
+		path := filepath.Join(dir, "snapshot.db")
 		if err := s.download(ctx, path); err != nil {
 			return err
 		}
@@ -137,7 +128,7 @@ func (s *saver) saveToStream(ctx context.Context, w io.Writer) error {
 		}
 		defer f.Close()
 		_ = osfile.Remove(path) // or SIGPIPE would leave the keys behind
-		_ = osfile.Remove(filepath.Dir(path))
+		_ = osfile.Remove(dir)
 		if _, err := io.Copy(w, f); err != nil {
 			// With %w, a full target would get advice about TMPDIR.
 			return fmt.Errorf("%v: the output is incomplete, so discard it", err)
@@ -160,26 +151,23 @@ func (s *saver) printSaved(path string) {
 	if a.Tool != "" {
 		a.ToolLog("info", "saved", nil)
 		fmt.Fprintf(a.Stdout, "Snapshot saved at %s\n", path)
-		if s.serverVersion != "" {
-			fmt.Fprintln(a.Stdout, "Server version", s.serverVersion)
+		if s.ServerVersion != "" {
+			fmt.Fprintln(a.Stdout, "Server version", s.ServerVersion)
 		}
 		return
 	}
 	verdict := "verified"
-	if s.info.Unconfirmed || s.isUnchecked() {
+	if s.Info.Unconfirmed || s.IsUnchecked() {
 		verdict = "unconfirmed"
 	}
 	// The first line is etcdctl's.
 	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\nRevision %d, %s, %s. \"%s snapshot restore\" creates a cluster "+
-		"from it.\n", path, s.info.Revision, humanize.Bytes(uint64(s.info.Bytes)), verdict, a.Program)
+		"from it.\n", path, s.Info.Revision, humanize.Bytes(uint64(s.Info.Bytes)), verdict, a.Program)
 }
 
-// isUnchecked reports whether neither this command nor the server has checked that the snapshot is current.
-func (s *saver) isUnchecked() bool { return s.local && s.info.Cluster == 0 }
-
 func (s *saver) warn(name string) {
-	WarnOfDoubts(s.app, name, s.info)
-	if s.isUnchecked() && s.app.Tool == "" {
+	offlinecli.WarnOfDoubts(s.app, name, s.Info)
+	if s.IsUnchecked() && s.app.Tool == "" {
 		cli.Warnf(s.app.Stderr, "%s is unconfirmed, and may lack acknowledged writes. This server cannot "+
 			"record that in the file, so say it in the file's name.", name)
 	}
@@ -193,7 +181,7 @@ func (s *saver) download(ctx context.Context, path string) error {
 		var serverErr interface{ GRPCStatus() *status.Status }
 		isFromServer := errors.As(err, &serverErr)
 		switch {
-		case errors.Is(err, errUnconfirmed):
+		case errors.Is(err, backup.ErrUnconfirmed):
 			isInDoubt = true
 			return status.Error(codes.Unavailable, err.Error())
 		case isFromServer && serverErr.GRPCStatus().Code() == codes.FailedPrecondition && s.app.Tool == "":
@@ -208,50 +196,17 @@ func (s *saver) download(ctx context.Context, path string) error {
 	case err == nil || !isInDoubt || ctx.Err() != nil:
 		return err
 	case s.app.AsEtcdctl: // with several endpoints; a script for etcdctl cannot pass --local
-		s.local = true
+		s.IsLocal = true
 		return s.download(ctx, path)
 	}
 	return fmt.Errorf("%w\nNothing was saved, because the snapshot may lack acknowledged writes. Add the other "+
 		"members to --endpoints. If the cluster has lost its quorum, add --local to save a member's own state", err)
 }
 
-func (s *saver) downloadFrom(ctx context.Context, conn *grpc.ClientConn, path string) (err error) {
-	check := func(backup.Info) error { return nil }
-	if !s.local {
-		share := s.client.Timeout / time.Duration(2*len(s.client.Endpoints)) // leaves time for the other endpoints
-		read := confirm(ctx, conn, min(confirmTimeoutMax, share))
-		if err := read.checkQuorum(); err != nil {
-			return err
-		}
-		check = read.checkFile
-	}
-	progress := newByteProgress(s.app, "saving "+path)
+func (s *saver) downloadFrom(ctx context.Context, conn *grpc.ClientConn, path string) error {
+	progress := cli.NewProgress(s.app)
 	defer progress.Clear()
-	s.info, err = backup.SaveIf(ctx, versionConn{conn, &s.serverVersion}, path, progress.update, check)
-	return err
-}
-
-// versionConn records the server's version from a snapshot stream. The version in the file may be lower.
-type versionConn struct {
-	*grpc.ClientConn
-	version *string
-}
-
-func (c versionConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string,
-	options ...grpc.CallOption) (grpc.ClientStream, error) {
-	stream, err := c.ClientConn.NewStream(ctx, desc, method, options...)
-	return versionStream{stream, c.version}, err
-}
-
-type versionStream struct {
-	grpc.ClientStream
-	version *string
-}
-
-func (s versionStream) RecvMsg(m any) error {
-	err := s.ClientStream.RecvMsg(m)
-	if r, ok := m.(*pb.SnapshotResponse); ok {
-		*s.version = cmp.Or(*s.version, r.Version)
-	}
-	return err
+	s.Progress = func(done, total int64) { progress.Step("saving "+path, done, total) }
+	s.ConfirmTimeout = s.client.Timeout / time.Duration(2*len(s.client.Endpoints)) // leaves time for the others
+	return s.Save(ctx, conn, path)
 }

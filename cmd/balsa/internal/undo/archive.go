@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/offline/archives"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -52,7 +52,7 @@ func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.
 		b.origin, err = archive.Objects().WriterOf(ctx, replayed.History)
 	}
 	if err != nil {
-		return nil, errors.Join(snapshot.ExplainArchive(u.app, err), store.Close())
+		return nil, errors.Join(archives.Explain(u.app.Program, err), store.Close())
 	}
 	u.archivedAt = replayed.Time
 	return store.Store, nil

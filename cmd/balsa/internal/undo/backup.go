@@ -6,11 +6,12 @@ import (
 	"os"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -36,7 +37,7 @@ func (u *undo) readBackup(ctx context.Context) error {
 		}
 		return u.loadSnapshot(b, openDisk)
 	}
-	return snapshot.WithStore(ctx, load, func(store *kv.Store) error {
+	return offline.WithStore(ctx, load, func(store *kv.Store) error {
 		newest, compacted := store.Revision()
 		b.store, b.revision = store, cmp.Or(u.revision, newest)
 		if b.revision > newest || b.revision < compacted {
@@ -70,7 +71,7 @@ func (u *undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store
 		b.origin = lineage.Record{} // a file that names its cluster was saved with a checksum
 		u.warn("%s has no checksum: unless it is a copy of etcd's db file, it is truncated", path)
 	}
-	for _, doubt := range snapshot.Doubts(path, info) {
+	for _, doubt := range info.Doubts(path) {
 		u.warn("%s", doubt)
 	}
 	return store, nil
@@ -107,5 +108,5 @@ func (b *backupState) scan(ctx context.Context, keys keyRange, visit func(*kv.Ke
 		}
 		keys.key = keyAfter(page.KVs[len(page.KVs)-1].Key)
 	}
-	return cli.ErrInterrupted
+	return interrupt.ErrNothingDone
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/interrupt"
 )
 
 const usage = "undo KEY [RANGE_END] [--prefix] [--revision N | --time T]"
@@ -67,7 +68,7 @@ Without --revision, --time or --from, it lists the recent deletes in the range.`
 			}
 			err := u.run(cmd.Context())
 			if err != nil && cmd.Context().Err() != nil && u.report.UndoRevision == 0 {
-				return cli.ErrInterrupted
+				return interrupt.ErrNothingDone
 			}
 			return err
 		},

@@ -78,7 +78,7 @@ func loadDataDir(path, source string, o Options) (*kv.Store, node.DataDirInfo, e
 	config := node.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
 	dir, err := node.LoadDataDir(config, machine)
 	if err != nil {
-		closeStore(store)
+		CloseStore(store)
 	}
 	return store, dir, err
 }

@@ -55,8 +55,9 @@ func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, abort func(),
 	return l, func() { l.Abort(); disk.Close() }, nil
 }
 
-// closeStore closes a temporary store. It ignores errors, because the disk's contents are no longer needed.
-func closeStore(s *kv.Store) {
+// CloseStore closes a store that Read has returned. It ignores errors, because the disk's contents are no longer
+// needed.
+func CloseStore(s *kv.Store) {
 	if on, ok := s.OnDisk(); ok {
 		_ = on.Close()
 	}

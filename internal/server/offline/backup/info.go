@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"fmt"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -59,7 +61,7 @@ func (o *Options) finishRead(s *kv.Store, i Info, err error) (*kv.Store, Info, e
 		return s, i, nil
 	}
 	if s != nil {
-		closeStore(s)
+		CloseStore(s)
 	}
 	return nil, Info{}, err
 }
@@ -88,4 +90,18 @@ func (i *Info) count(s *kv.Store) error {
 	all, err := s.Range(kv.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
 	i.Keys = all.Count
 	return err
+}
+
+// Doubts returns what a backup says against itself. Every command that reads one shows that on standard error.
+func (i Info) Doubts(path string) (doubts []string) {
+	if i.Unconfirmed {
+		doubts = append(doubts, fmt.Sprintf("%s is unconfirmed: it was saved from a member without a quorum, and may "+
+			"lack acknowledged writes. If another member has a revision above %d, use that member's data",
+			path, i.Revision))
+	}
+	if i.Corrupt {
+		doubts = append(doubts, path+" has a CORRUPT alarm: its values may be wrong. Compare its HashKV with the "+
+			"other members'")
+	}
+	return doubts
 }

@@ -68,7 +68,7 @@ func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.S
 	if err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
-	defer closeStore(copied)
+	defer CloseStore(copied)
 	if err := copied.Restore(snapshot); err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
