@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/budget"
 	"github.com/balsa-raft/balsa/internal/budget/fair"
@@ -20,6 +22,22 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
+
+// Measurer is the store, which predicts the size of a response.
+type Measurer interface {
+	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
+	Members() []kv.MemberAttributes
+}
+
+// Reserver charges responses to the memory budget, and to their client's limit. It is safe for concurrent use.
+type Reserver struct {
+	Budget  *Budget
+	Clients *Tracker
+	Store   Measurer
+	Logger  *slog.Logger
+
+	dropLog ratelog.Limiter // rate-limits the log of dropped responses
+}
 
 // The store charges a response to the call's account while it builds it. That alone keeps the member within its limit.
 // But such a charge cannot wait, and by then a write has taken effect. So the store first measures the response in a

@@ -9,7 +9,7 @@ import (
 // TestUnsendableResponses: the size of the message decides, and not the memory that it takes.
 func TestUnsendableResponses(t *testing.T) {
 	clients := NewTracker(ClientLimits{}, nil, nil)
-	s := NewReserver(ReserverConfig{Budget: &Budget{Clients: clients}, Clients: clients})
+	s := &Reserver{Budget: &Budget{Clients: clients}, Clients: clients}
 	s.Budget.SetCapacity(1 << 40)
 	for encoded, want := range map[int64]error{responseBytesMax: nil, responseBytesMax + 1: errUnsendable} {
 		if _, err := s.ReserveBytes(t.Context(), 10<<30, encoded); err != want {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/server/member"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
@@ -36,9 +37,9 @@ func TestApplicationHandlers(t *testing.T) {
 	} {
 		accept := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 		test.app.Handlers = map[string]http.Handler{"/app/": accept}
-		s := endpoints{config: &member.Config{
+		s := endpoints{config: &member.Config{Setup: part.Setup{
 			Settings: &settings.Settings{NoGateway: true}, Deps: settings.Deps{Application: test.app},
-		}}
+		}}}
 		w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 		s.clientHandler(http.NewServeMux()).ServeHTTP(w, httptest.NewRequest("POST", test.path, strings.NewReader("x")))
 		if w.Code != test.code || w.hasDeadline != test.hasDeadline {

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/member/reads"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -339,7 +339,7 @@ func TestRenewalPermissionIsCached(t *testing.T) {
 
 // catchUpCounter counts the calls of access.Checker.Authorize, each of which checks that the member has caught up.
 type catchUpCounter struct {
-	reads.Node
+	part.Node
 	calls atomic.Int64
 }
 
@@ -358,7 +358,8 @@ func TestKnownRenewalIsAuthorizedOnce(t *testing.T) {
 		c.mustCall("Put", fmt.Sprintf(`key:"n" lease:%d`, id), "token", root)
 		synctest.Wait()
 		counter := &catchUpCounter{Node: m.Reads.Node}
-		m.Reads.Node = counter
+		own := *m.Base // the other parts share the original
+		own.Node, m.Reads.Base = counter, &own
 		expect := func(when string, wantsFullCheck bool) {
 			t.Helper()
 			ctx := metadata.AppendToOutgoingContext(t.Context(), "token", ann)

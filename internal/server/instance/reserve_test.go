@@ -41,12 +41,12 @@ func (s *testServer) withCapacity(t *testing.T, capacity int64) (*rpc.KVService,
 
 // withCapacityOver is withCapacity with the store that measures the responses.
 func (s *testServer) withCapacityOver(
-	t *testing.T, capacity int64, st admit.Store,
+	t *testing.T, capacity int64, st admit.Measurer,
 ) (*rpc.KVService, context.Context) {
 	m, account := *s.Member, &budget.Account{}
 	m.Budget = &admit.Budget{Clients: m.Clients}
-	m.Responses, m.Writes = admit.NewReserver(m.Responses.ReserverConfig), writes.New(m.Writes.Config)
-	m.Responses.Budget, m.Responses.Store = m.Budget, st
+	m.Responses = &admit.Reserver{Budget: m.Budget, Clients: m.Clients, Store: st, Logger: m.Logger}
+	m.Writes = writes.New(m.Base, m.Writes.Parts)
 	m.Writes.Budget, m.Writes.Responses = m.Budget, m.Responses
 	m.Budget.SetCapacity(capacity)
 	account.Open(&m.Budget.Budget, nil)

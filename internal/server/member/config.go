@@ -1,46 +1,25 @@
 package member
 
 import (
-	"context"
-	"time"
-
-	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/server/admit"
-	"github.com/balsa-raft/balsa/internal/server/audit"
 	"github.com/balsa-raft/balsa/internal/server/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/internal/server/metrics"
-	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/serverlog"
-	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// Config is what one run of a member is given.
+// Config is what one run of a member is given: what all its parts share, and what only some need.
 type Config struct {
-	*settings.Settings
-	settings.Identity
-	settings.Deps
+	part.Setup
 
-	// MemberDir has the member's files. It is Dir or a subdirectory.
-	MemberDir string
-	// ClientURLs are AdvertiseClientURLs, or else the URLs of the listeners.
-	ClientURLs []string
-	Listeners  []diagnosis.Listener // that other hosts may be able to reach
-
-	// These exist before the node, which reports to them.
-	Metrics   *metrics.Metrics
-	Health    *health.Signal // says whether this member or another one is degraded
-	Disk      *platform.Disk
+	Listeners []diagnosis.Listener // that other hosts may be able to reach
 	RecentLog *serverlog.Tail
-
 	Signer    authn.Signer      // for AuthToken
-	Audit     *audit.Auditor    // nil without an audit log
 	StoreDisk kv.RepairableDisk // nil if the keys are in memory
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
@@ -50,7 +29,7 @@ type Config struct {
 	// Found is what MemberDir showed of lost writes before the start.
 	Found newhistory.Directory
 	// LostArchiveEnd is the node's method. It may be nil.
-	LostArchiveEnd func(ctx context.Context, silence, limit time.Duration) (archive.Point, error)
+	LostArchiveEnd newhistory.LostArchiveEnd
 	// BackupPolicy is nil for a server that has no archive, and cannot inherit one.
 	BackupPolicy *backups.Policy
 	// Preview was filled by the node at its start. It may be nil.

@@ -13,6 +13,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
+// FaultDetector says why a quorum cannot rely on this member, for all health checks. It is safe for concurrent use.
+type FaultDetector struct{ *part.Base }
+
 // Faults are the reasons why a quorum cannot rely on this member now. Each is nil unless it applies.
 //
 // Every health check reports them, even while the member serves its clients through a proxy. If one passed, a rolling

@@ -1,5 +1,7 @@
-// Package member assembles the core of a server, which is independent of the transport. Each package below this one is
-// a part that owns its state and its loops, and whose Config lists all that it uses.
+// Package member assembles the parts of a running server. The handlers of packages rpc and httpapi call them.
+//
+// Each part owns its state and its loops. It embeds a part.Base, which has the settings, the Raft node and the store,
+// and its own fields list the other parts that it uses. Member lists all parts, and parts.go connects them.
 package member
 
 import (
@@ -33,13 +35,10 @@ import (
 // Member lists the parts. Only constructors take it: a handler keeps the parts that it uses. It is immutable, and what
 // it points to is safe for concurrent use.
 type Member struct {
-	Config      Config
-	Node        part.Node
-	Store       part.Store
-	View        *part.View
-	Metrics     *metrics.Metrics
+	*part.Base
+	Config Config
+
 	Watches     *watch.Hub
-	Peers       part.Peers
 	Budget      *admit.Budget
 	Clients     *admit.Tracker
 	Conns       *listener.ConnBudget
@@ -77,9 +76,8 @@ type Member struct {
 // shutdown.
 func New(config Config, n part.Node, st part.Store, others part.Peers, start func(func())) *Member {
 	s := &Member{
-		Config: config, Node: n, Store: st, Peers: others,
-		View:        part.NewView(n, config.Replica),
-		Metrics:     config.Metrics,
+		Base:        &part.Base{Setup: config.Setup, Node: n, Store: st, View: part.NewView(n, config.Replica), Peers: others},
+		Config:      config,
 		Watches:     watch.NewHub(st),
 		WatchMemory: &admit.WatchMemory{},
 		Clients:     admit.NewTracker(config.clientLimits(), newScanSlots(st), config.Logger),
@@ -96,10 +94,7 @@ func New(config Config, n part.Node, st part.Store, others part.Peers, start fun
 	if config.OnDisk {
 		s.Watches.ReadInBackground()
 	}
-	s.addReadPath(config)
-	s.addWritePath(config, start)
-	s.addMaintenance(config)
-	s.addReports(config, start)
+	s.addParts(config, start)
 	s.Tokens.CacheBytesMax = s.Budget.Limit() / tokenCacheShare
 	s.Tokens.RemainingAtPeers = s.Access.TokenRemainingAtPeers
 	metrics.Register(s.Metrics, s.Reports.Collector())

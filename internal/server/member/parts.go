@@ -1,7 +1,6 @@
 package member
 
 import (
-	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/server/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
@@ -16,106 +15,45 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/server/member/reports"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// A part gets pointers to the parts that it uses, so it must be created after them.
+// addParts creates the parts. Each gets pointers to those that it uses, so it must be created after them.
+func (s *Member) addParts(c Config, start func(func())) {
+	b := s.Base
 
-func (s *Member) addReadPath(c Config) {
-	s.NewHistory = newhistory.New(newhistory.Config{
-		Logger: c.Logger, Cluster: s.Node.Status().Cluster, Found: c.Found, LostEnd: c.LostArchiveEnd,
-		FS: c.Env.DataFiles(c.UnsafeNoFsync), Dir: c.MemberDir, Node: s.Node, Store: s.Store, Peers: s.Peers,
-	})
-	s.Reads = reads.New(reads.Config{
-		Settings: c.Settings, LeaseBacklog: c.LeaseBacklog, HasServedState: c.HasServedState,
-		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, History: s.NewHistory,
-	})
-	s.Routing = forward.NewRouter(forward.RouterConfig{
-		Settings: c.Settings, Logger: c.Logger,
-		View: s.View, Metrics: s.Metrics, Health: c.Health, Peers: s.Peers, Reads: s.Reads,
-	})
-	s.Streams = newStreams(streamsConfig{Settings: c.Settings, View: s.View, Routing: s.Routing})
-	s.Faults = newFaultDetector(faultsConfig{Settings: c.Settings, Node: s.Node, Health: c.Health})
-	s.TokenKeys = access.NewRing(access.RingConfig{
-		Logger: c.Logger, FS: c.Env.DataFiles(c.UnsafeNoFsync), MemberDir: c.MemberDir, AdvertisePeer: c.AdvertisePeer,
-		Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
-	})
+	s.NewHistory = newhistory.New(b, c.Found, c.LostArchiveEnd)
+	s.Reads = reads.New(b, s.NewHistory, c.LeaseBacklog, c.HasServedState)
+	s.Revisions = reads.NewSampler(b, s.Reads)
+	s.Responses = &admit.Reserver{Budget: s.Budget, Clients: s.Clients, Store: s.Store, Logger: c.Logger}
+
+	s.TokenKeys = access.NewRing(b, s.Reads)
 	s.Tokens = authn.NewTokens(c.Signer, s.TokenKeys, c.AuthTokenTTL)
-	s.Access = access.New(access.Config{
-		Settings: c.Settings, ID: c.ID, Preview: c.Preview,
-		Node: s.Node, Store: s.Store, Peers: s.Peers, Tokens: s.Tokens, Reads: s.Reads,
-	})
-	s.Responses = admit.NewReserver(admit.ReserverConfig{
-		Logger: c.Logger, Store: s.Store, Budget: s.Budget, Clients: s.Clients,
-	})
-}
+	s.Access = access.New(b, s.Reads, s.Tokens, c.Preview)
 
-func (s *Member) addWritePath(c Config, start func(func())) {
-	s.Levels = levels.New(levels.Config{
-		Settings: c.Settings, Logger: c.Logger,
-		Self: kv.MemberAttributes{ID: c.ID, Name: c.Name, ClientURLs: c.ClientURLs},
-		Node: s.Node, Store: s.Store,
+	s.Levels = levels.New(b)
+	s.Alarms = alarms.NewSetter(b, s.Levels)
+	s.Quota = alarms.NewQuota(b, s.Alarms)
+	s.Writes = writes.New(b, writes.Parts{
+		Budget: s.Budget, Responses: s.Responses, Reads: s.Reads, Access: s.Access, Levels: s.Levels, Quota: s.Quota,
 	})
-	s.Alarms = alarms.New(alarms.Config{Settings: c.Settings, Node: s.Node, Store: s.Store, Levels: s.Levels})
-	s.Quota = alarms.NewQuota(alarms.QuotaConfig{
-		Settings: c.Settings, ID: c.ID, Logger: c.Logger, Disk: c.Disk,
-		Node: s.Node, Store: s.Store, View: s.View, Peers: s.Peers, Metrics: s.Metrics, Health: c.Health,
-		Alarms: s.Alarms,
-	})
-	s.Writes = writes.New(writes.Config{
-		Settings: c.Settings, Disk: c.Disk, IsRehearsal: lineage.IsRehearsal(s.Node.Status().Cluster),
-		Node: s.Node, Store: s.Store, Metrics: s.Metrics, Budget: s.Budget, Reads: s.Reads, Access: s.Access,
-		Responses: s.Responses, Levels: s.Levels, Quota: s.Quota,
-	})
-	s.Leases = leases.New(leases.Config{
-		Settings: c.Settings, ID: c.ID, LeaseBacklog: c.LeaseBacklog,
-		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Peers: s.Peers,
-	}, start)
-	s.Forwarder = forward.New(forward.Config{
-		Settings: c.Settings, Audit: c.Audit,
-		View: s.View, Metrics: s.Metrics, Health: c.Health, Budget: s.Budget, Reads: s.Reads, Routing: s.Routing,
-		Access: s.Access, Responses: s.Responses, Writes: s.Writes, Leases: s.Leases,
-	})
-}
+	s.Leases = leases.New(b, c.LeaseBacklog, start)
 
-func (s *Member) addMaintenance(c Config) {
-	s.Corruption = alarms.NewCorruptionChecker(alarms.CorruptionConfig{
-		Settings: c.Settings, ID: c.ID, Logger: c.Logger,
-		Node: s.Node, Store: s.Store, View: s.View, Peers: s.Peers, Hashes: s.Hashes, Alarms: s.Alarms,
-	})
-	s.Compaction = compaction.New(compaction.Config{
-		Settings: c.Settings, Logger: c.Logger, FS: c.Env.DataFiles(c.UnsafeNoFsync), MemberDir: c.MemberDir,
-		Node: s.Node, Store: s.Store, View: s.View,
-	})
-	initialPeerURLs := map[uint64][]string{}
-	for _, m := range c.Members {
-		initialPeerURLs[m.ID] = m.PeerURLs
+	s.Routing = forward.NewRouter(b, s.Reads)
+	s.Forwarder = &forward.Forwarder{
+		Base: b, Routing: s.Routing, Budget: s.Budget, Responses: s.Responses, Reads: s.Reads, Access: s.Access,
+		Writes: s.Writes, Leases: s.Leases,
 	}
-	s.Membership = membership.New(membership.Config{
-		Settings: c.Settings, ID: c.ID, Logger: c.Logger, ClientURLs: c.ClientURLs,
-		InitialPeerURLs: initialPeerURLs, PeerTLS: c.PeerTLS,
-		Node: s.Node, Store: s.Store, Levels: s.Levels, History: s.NewHistory,
-	})
-	s.Revisions = reads.NewSampler(reads.SamplerConfig{Node: s.Node, Store: s.Store, View: s.View, Reads: s.Reads})
-}
+	s.Streams = newStreams(b, s.Routing)
+	s.Faults = &FaultDetector{b}
 
-func (s *Member) addReports(c Config, start func(func())) {
-	s.Backups = backups.New(backups.Config{
-		Policy: c.BackupPolicy, LogInterval: c.BackupLogInterval(), RTT: c.RTT(),
-		Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
-	})
-	initialNames := map[uint64]string{}
-	for _, m := range c.Members {
-		initialNames[m.ID] = m.Name
-	}
-	s.Reports = reports.New(reports.Config{
-		Settings: c.Settings, ID: c.ID, MemberDir: c.MemberDir, Logger: c.Logger, Env: c.Env,
-		Certificates: c.Certificates, LoadRestart: c.LoadRestart, Disk: c.Disk, Audit: c.Audit,
-		InitialNames: initialNames, SharedSettings: c.Shared(c.Deps, c.Signer),
-		IsPeerKeyDue: c.IsPeerKeyDue,
-		Listeners:    c.Listeners, StoreDisk: c.StoreDisk, TokenKey: c.Signer.KeyDigest(), Preview: c.Preview,
-		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Health: c.Health, Watches: s.Watches,
-		Budget: s.Budget, Clients: s.Clients, Conns: s.Conns, History: s.History, Quota: s.Quota,
-		Compaction: s.Compaction, Membership: s.Membership, Backups: s.Backups, RecentKeys: s.RecentKeys,
+	s.Corruption = alarms.NewCorruptionChecker(b, s.Alarms, s.Hashes)
+	s.Compaction = compaction.New(b)
+	s.Membership = membership.New(b, s.Levels, s.NewHistory)
+	s.Backups = backups.New(b, s.Reads, c.BackupPolicy)
+	s.Reports = reports.New(b, reports.Sources{
+		Watches: s.Watches, Budget: s.Budget, Clients: s.Clients, RecentKeys: s.RecentKeys, Conns: s.Conns,
+		History: s.History, Quota: s.Quota, Compaction: s.Compaction, Membership: s.Membership, Backups: s.Backups,
+		Preview: c.Preview, IsPeerKeyDue: c.IsPeerKeyDue, SharedSettings: c.Shared(c.Deps, c.Signer),
+		TokenKey: c.Signer.KeyDigest(), Listeners: c.Listeners, StoreDisk: c.StoreDisk,
 	}, start)
 }

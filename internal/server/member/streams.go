@@ -2,12 +2,32 @@ package member
 
 import (
 	"context"
+	"sync"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/forward"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
+
+// Streams are canceled when this member stops. Those that require a leader are also canceled after a long time without
+// one. Otherwise the client would wait here while other members serve.
+
+// Streams has the streaming RPCs in flight. It is safe for concurrent use.
+type Streams struct {
+	*part.Base
+	Routing *forward.Router
+
+	mu      sync.Mutex
+	open    map[*openStream]struct{}
+	stopErr error // set once this member has stopped
+}
+
+func newStreams(b *part.Base, routing *forward.Router) *Streams {
+	return &Streams{Base: b, Routing: routing, open: map[*openStream]struct{}{}}
+}
 
 // openStream is a streaming RPC in flight.
 type openStream struct {

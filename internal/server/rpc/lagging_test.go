@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/metrics"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -20,14 +21,14 @@ type lagging struct{ nodetest.Lagging }
 // member returns a member that runs on l.
 func (l *lagging) member() *member.Member {
 	l.Store = kv.New()
-	return member.New(member.Config{
+	return member.New(member.Config{Setup: part.Setup{
 		Settings: &settings.Settings{
 			Name: "one", MaxLearners: 1, MaxTxnOps: 128, MemoryBytes: 1 << 30, Timeout: testTimeout,
 		},
 		Identity: settings.Identity{ID: 1},
 		Deps:     settings.Deps{Logger: slog.New(slog.DiscardHandler)},
 		Metrics:  metrics.New(false), Health: &health.Signal{},
-	}, l, l, nil, nil)
+	}}, l, l, nil, nil)
 }
 
 // TestReadsAtAServerThatLags: a linearizable read sees what was written elsewhere before it, whatever this server

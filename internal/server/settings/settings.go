@@ -19,7 +19,7 @@ type Settings struct {
 	Name, ClusterName string
 	Version           string
 
-	// Dir is the data directory. The member's own files may be in a subdirectory: see member.Config.MemberDir.
+	// Dir is the data directory. The member's own files may be in a subdirectory: see part.Setup.MemberDir.
 	Dir           string
 	WALDir        string // --wal-dir
 	PlaceholderDB bool   // member/snap/db exists
@@ -45,7 +45,7 @@ type Settings struct {
 	ListenClients       []string // host:port, or a URL, as in the next two
 	ListenHTTP          []string // only health checks and /metrics
 	ListenClientHTTP    []string // HTTP but not gRPC
-	AdvertiseClientURLs []string // empty: those of the listeners; see member.Config.ClientURLs
+	AdvertiseClientURLs []string // empty: those of the listeners; see part.Setup.ClientURLs
 	NoGateway           bool
 	CORS                []string
 	HostWhitelist       []string

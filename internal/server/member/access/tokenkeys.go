@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io/fs"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,7 +14,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/auth"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Secret keys tie a token to the cluster that has issued it. They are not replicated state, so no log, snapshot, backup
@@ -25,37 +23,16 @@ import (
 // The members need no agreement. One that has no key at a login creates one, and they exchange their sets of keys and
 // keep the union. Usually that is a single key.
 
-// ringNode is what the package needs of the Raft node.
-type ringNode interface {
-	Status() node.Status
-}
-
-// ringStore is what the package needs of the local store.
-type ringStore interface {
-	Auth() *auth.State
-}
-
 // ringReads is what the package needs of reads.Barrier.
-type ringReads interface {
+// readBarrier is a *reads.Barrier.
+type readBarrier interface {
 	AwaitReadable(ctx context.Context, serializable bool) error
-}
-
-// RingConfig has the settings and the dependencies. member.Config and member.Member document them.
-type RingConfig struct {
-	Logger        *slog.Logger
-	FS            vfs.FS
-	MemberDir     string
-	AdvertisePeer string
-
-	Node  ringNode
-	Store ringStore
-	Peers part.Peers
-	Reads ringReads
 }
 
 // Ring implements authn.Keys. It is safe for concurrent use.
 type Ring struct {
-	RingConfig
+	*part.Base
+	Reads readBarrier
 
 	held atomic.Pointer[keySet] // changes under mu
 
@@ -70,8 +47,8 @@ type Ring struct {
 }
 
 // NewRing returns a Ring with the keys in the member's directory.
-func NewRing(c RingConfig) *Ring {
-	r := &Ring{RingConfig: c, wake: make(chan struct{}, 1), next: make(chan struct{})}
+func NewRing(b *part.Base, reads readBarrier) *Ring {
+	r := &Ring{Base: b, Reads: reads, wake: make(chan struct{}, 1), next: make(chan struct{})}
 	r.load()
 	return r
 }
@@ -130,7 +107,7 @@ func (r *Ring) owner() datadir.TokenKeysOwner {
 func (r *Ring) load() {
 	r.saved = &keySet{}
 	r.held.Store(r.saved)
-	b, err := r.owner().Read(r.FS, r.MemberDir)
+	b, err := r.owner().Read(r.Files(), r.MemberDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -149,7 +126,7 @@ func (r *Ring) save() {
 	if held == r.saved {
 		return
 	}
-	err := r.owner().Write(r.FS, r.MemberDir, held.encode())
+	err := r.owner().Write(r.Files(), r.MemberDir, held.encode())
 	if err == nil {
 		r.saved = held
 	} else if !r.saveFailed {

@@ -3,7 +3,6 @@ package access
 import (
 	"bytes"
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -16,10 +15,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -27,6 +28,7 @@ import (
 
 // cluster has members that share one auth state, and call each other directly.
 type cluster struct {
+	part.Store
 	part.Peers
 	t  *testing.T
 	id uint64
@@ -39,6 +41,7 @@ type cluster struct {
 
 type member struct {
 	*cluster
+	part.Node
 	id     balsa.NodeID
 	ring   *Ring
 	tokens *authn.Tokens
@@ -142,10 +145,10 @@ func newTokens(keys authn.Keys) *authn.Tokens {
 
 func (c *cluster) start(id balsa.NodeID, disk vfs.FS, address string) *member {
 	m := &member{cluster: c, id: id}
-	m.ring = NewRing(RingConfig{
-		Logger: slog.New(slog.DiscardHandler), FS: disk, MemberDir: "data", AdvertisePeer: address,
-		Node: m, Store: c, Peers: c, Reads: c,
-	})
+	m.ring = NewRing(nodetest.Given{
+		FS: disk, MemberDir: "data", Node: m, Store: c, Peers: c,
+		Settings: &settings.Settings{AdvertisePeer: address},
+	}.Base(), c)
 	m.tokens = newTokens(m.ring)
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var running sync.WaitGroup

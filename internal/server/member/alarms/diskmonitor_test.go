@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -212,7 +213,7 @@ func TestOfferLeavesNothingToGain(t *testing.T) {
 }
 
 type sizedStore struct {
-	quotaStore
+	part.Store
 	size int64
 }
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
-	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -35,11 +35,8 @@ func TestDivergenceRaisesTheAlarmOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		store := &alarmRecorder{}
-		setter := New(Config{
-			Settings: &settings.Settings{},
-			Node:     divergedNode{}, Store: store,
-		})
-		NewCorruptionChecker(CorruptionConfig{Settings: &settings.Settings{}, Node: divergedNode{}, Alarms: setter}).
+		setter := NewSetter(nodetest.Given{Node: divergedNode{}, Store: store}.Base(), nil)
+		NewCorruptionChecker(nodetest.Given{Node: divergedNode{}}.Base(), setter, nil).
 			watchDivergence(ctx)
 		if len(store.requests) != 1 || store.requests[0] != (kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmCorrupt}}) {
 			t.Errorf("requests: %+v", store.requests)

@@ -14,8 +14,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -37,7 +39,10 @@ const (
 )
 
 // fakePeers serves each call with the real service of a member in the given state.
-type fakePeers struct{ states sync.Map }
+type fakePeers struct {
+	part.Peers
+	states sync.Map
+}
 
 func (p *fakePeers) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {
 	state, _ := p.states.LoadOrStore(to, hasSpace)
@@ -70,10 +75,10 @@ func (c fakeConn) Invoke(ctx context.Context, _ string, _, out any, _ ...grpc.Ca
 	case hasSmallQuota:
 		quota /= 10
 	}
-	peer := NewQuota(QuotaConfig{
+	peer := NewQuota(nodetest.Given{
 		Settings: &settings.Settings{QuotaBackendBytes: quota},
 		Disk:     &platform.Disk{Measure: f.measure, NextSnapshotBytes: func() int64 { return 0 }},
-	})
+	}.Base(), nil)
 	response, err := peer.PeerService().Methods[0].Handler(nil, ctx, func(any) error { return nil }, nil)
 	if err == nil {
 		out.(*grpcjson.Response).Data = response.(*grpcjson.Response).Data

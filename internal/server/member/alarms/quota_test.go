@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -125,19 +126,17 @@ func inQuotaTestOf(t *testing.T, prepare func(*Quota), test func(q *quotaTest)) 
 		// The store has the level from its first command on, so no member is asked.
 		n.Propose(t.Context(), kv.Command{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace}, Off: true}})
 		said := &bytes.Buffer{}
-		gate := levels.New(levels.Config{Settings: &settings.Settings{}, Node: n, Store: n.st})
-		m := NewQuota(QuotaConfig{
+		gate := levels.New(nodetest.Given{Node: n, Store: n.st}.Base())
+		m := NewQuota(nodetest.Given{
 			Settings: &settings.Settings{
 				QuotaBackendBytes: testQuota, Timeout: testTimeout, ElectionTimeout: time.Second,
 			},
-			ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil)),
-			Disk: &platform.Disk{}, Node: n, Store: n.st, View: part.NewView(n, false), Metrics: new(metrics.Metrics),
+			ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil)), Disk: &platform.Disk{}, Node: n,
+			Store: n.st, View: part.NewView(n, false), Metrics: new(metrics.Metrics),
 			Health: &health.Signal{}, Peers: &fakePeers{},
-			Alarms: New(Config{
-				Settings: &settings.Settings{Timeout: testTimeout},
-				Node:     n, Store: n.st, Levels: gate,
-			}),
-		})
+		}.Base(), NewSetter(nodetest.Given{
+			Settings: &settings.Settings{Timeout: testTimeout}, Node: n, Store: n.st,
+		}.Base(), gate))
 		prepare(m)
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -321,9 +320,9 @@ func TestQuotaLimit(t *testing.T) {
 		{0, 9 << 30, 6 << 30, true}, {0, math.MaxInt64, math.MaxInt64 / 3 * 2, true}, {1000, 9 << 30, 1000,
 			true}, {-1, 9 << 30, 9 << 30, false},
 	} {
-		q := NewQuota(QuotaConfig{
+		q := NewQuota(nodetest.Given{
 			Settings: &settings.Settings{QuotaBackendBytes: test.configured, MemoryBytes: test.memory},
-		})
+		}.Base(), nil)
 		if q.limit != test.limit || q.fits(math.MaxInt64) == test.rejects || !q.fits(500) {
 			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
 		}
@@ -348,12 +347,12 @@ func TestEffectiveQuota(t *testing.T) {
 		if test.stores > 0 {
 			d.MergeBytes = func() int64 { return min(size, platform.MergeBytesMax) }
 		}
-		q := NewQuota(QuotaConfig{
+		q := NewQuota(nodetest.Given{
 			Settings: &settings.Settings{
 				OnDisk: test.stores > 0, QuotaBackendBytes: test.configured, MemoryBytes: 1 << 40,
 			},
 			Disk: d,
-		})
+		}.Base(), nil)
 		var reported []int64
 		for ; q.fits(size) && !d.Refresh().IsInsufficient(); size += step {
 			reported = append(reported, q.Effective(size))

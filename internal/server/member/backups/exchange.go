@@ -207,7 +207,7 @@ func (s *Manager) follow(ctx context.Context, st node.Status, uptime time.Durati
 		p.open(t)
 		p.SetArchive(ctx, p.Archive())
 	}
-	hasQuorum := len(v.voters) >= len(v.silent) && uptime >= s.RTT.Timeout(settleTime, rtt.Procedure)
+	hasQuorum := len(v.voters) >= len(v.silent) && uptime >= s.RTT().Timeout(settleTime, rtt.Procedure)
 	if len(v.silent) == 0 || hasQuorum || backuppolicy.IsOn(own.Recipients) || !p.MayInherit() {
 		p.settle()
 	}

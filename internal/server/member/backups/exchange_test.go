@@ -5,13 +5,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/settings/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-type emptyStore struct{}
+type emptyStore struct{ part.Store }
 
 func (emptyStore) Members() []kv.MemberAttributes { return nil }
 
@@ -22,7 +24,7 @@ func TestPruningWaitsForAllVoters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Config{Policy: p, Store: emptyStore{}})
+	s := New(nodetest.Given{Store: emptyStore{}}.Base(), nil, p)
 	members := []node.Member{
 		{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 2}, {ID: 3, Incarnation: 3},
 		{ID: 4}, // it has never started

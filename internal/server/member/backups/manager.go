@@ -3,48 +3,20 @@
 package backups
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/network/rtt"
-	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
-
-// Node is what the package needs of the Raft node.
-type Node interface {
-	Status() node.Status
-	Connections() []node.Connection
-	ArchiveNow(ctx context.Context) error
-	TransferLeadership(ctx context.Context, to balsa.NodeID) error
-	Done() <-chan struct{}
-}
-
-// Store is what the package needs of the local store.
-type Store interface {
-	Members() []kv.MemberAttributes
-}
-
-// Config has the settings and the dependencies. member.Config and member.Member document them.
-type Config struct {
-	Policy      *Policy // nil for a server that has no archive, and cannot inherit one
-	LogInterval time.Duration
-
-	Node  Node
-	Store Store
-	Peers part.Peers
-	RTT   rtt.Estimate
-	Reads *reads.Barrier
-}
 
 // Manager is the server's side of the node's continuous backup. It is safe for concurrent use.
 type Manager struct {
-	Config
+	*part.Base
+	Reads  *reads.Barrier
+	Policy *Policy // nil for a server that has no archive, and cannot inherit one
 
 	peers  peerPolicies
 	ranges archiveRanges
@@ -54,11 +26,11 @@ type Manager struct {
 }
 
 // New returns a Manager.
-func New(c Config) *Manager {
-	s := &Manager{Config: c}
+func New(b *part.Base, reads *reads.Barrier, policy *Policy) *Manager {
+	s := &Manager{Base: b, Reads: reads, Policy: policy}
 	s.peers.wake = make(chan struct{}, 1)
 	s.peers.heard, s.peers.delivered = map[balsa.NodeID]announcement{}, map[balsa.NodeID]delivery{}
-	s.watchdog.logInterval = c.LogInterval
+	s.watchdog.logInterval = b.BackupLogInterval()
 	return s
 }
 

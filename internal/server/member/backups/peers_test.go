@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
@@ -32,7 +33,8 @@ func policyOf(f flags) backuppolicy.Policy { return backuppolicy.Policy{}.WithFl
 
 // site is member 1 of the voters 1 to 3 and the learner 4, with all that it depends on.
 type site struct {
-	Node
+	part.Node
+	part.Store
 	part.Peers
 	backuppolicy.Archives
 	t       *testing.T
@@ -93,7 +95,7 @@ func (s *site) run(f flags) (stop func()) {
 	s.check(err)
 	s.usedArchive = describe(p.Archive())
 	p.SetArchive = func(_ context.Context, a *node.Archive) { s.change(func() { s.usedArchive = describe(a) }) }
-	s.manager = New(Config{Policy: p, Node: s, Store: s, Peers: s})
+	s.manager = New(nodetest.Given{Node: s, Store: s, Peers: s}.Base(), nil, p)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.manager.Run(ctx) })

@@ -54,12 +54,12 @@ func (s *Manager) resume(c *compactor) *agesFile {
 	if c.period == 0 {
 		return nil
 	}
-	manifest, err := datadir.ReadManifest(s.FS, s.MemberDir)
+	manifest, err := datadir.ReadManifest(s.Files(), s.MemberDir)
 	if err != nil {
 		s.Logger.Warn("failed to read the member's identity; a restart will delay automatic compaction", "error", err)
 		return nil
 	}
-	ages, err := datadir.ReadRevisionAges(s.FS, s.MemberDir, manifest.Identity)
+	ages, err := datadir.ReadRevisionAges(s.Files(), s.MemberDir, manifest.Identity)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.Logger.Warn("failed to read the ages of revisions; automatic compaction waits for one period", "error", err)
 	}
@@ -74,7 +74,7 @@ func (s *Manager) writeAges(f *agesFile, owner datadir.Identity) {
 	defer close(f.written)
 	var failures ratelog.Limiter
 	for ages := range f.next {
-		if err := datadir.WriteRevisionAges(s.FS, s.MemberDir, owner, ages); err != nil {
+		if err := datadir.WriteRevisionAges(s.Files(), s.MemberDir, owner, ages); err != nil {
 			failures.Log(s.Logger.Warn, "failed to write the ages of revisions; will retry", "error", err)
 		}
 	}

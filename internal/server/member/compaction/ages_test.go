@@ -1,12 +1,12 @@
 package compaction
 
 import (
-	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -34,17 +34,16 @@ func TestAgesSurviveRestarts(t *testing.T) {
 		"a forced cluster": {forced, 7, 0},
 		"lost writes":      {same, 4, 0},
 	} {
-		s := New(Config{
-			Settings: &settings.Settings{CompactionPeriod: time.Hour}, Logger: slog.New(slog.DiscardHandler),
-			FS: vfs.OS(), MemberDir: t.TempDir(),
-		})
+		s := New(nodetest.Given{
+			Settings: &settings.Settings{CompactionPeriod: time.Hour}, FS: vfs.OS(), MemberDir: t.TempDir(),
+		}.Base())
 		run := func(identity datadir.Identity, current int64) (to int64) {
 			manifest := datadir.Manifest{Identity: identity, PreviousIDs: []uint64{8}}
-			if err := manifest.Write(s.FS, s.MemberDir); err != nil {
+			if err := manifest.Write(s.Files(), s.MemberDir); err != nil {
 				t.Fatal(err)
 			}
 			s.Store = storeAt{current: current}
-			c := newCompactor(s.Config)
+			c := newCompactor(s.Settings)
 			file := s.resume(c)
 			for clock := time.Duration(0); clock <= 25*time.Minute; clock += 5 * time.Minute {
 				to = max(to, c.step(clock, current))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -46,7 +47,7 @@ type sample struct {
 }
 
 // newCompactor returns nil if automatic compaction is disabled.
-func newCompactor(config Config) *compactor {
+func newCompactor(config *settings.Settings) *compactor {
 	if config.CompactionPeriod <= 0 && config.CompactionRevisions <= 0 {
 		return nil
 	}
@@ -103,7 +104,7 @@ func (c *compactor) compactedAt(revision int64) { c.lastRevision, c.lastTime = r
 
 // autoCompact runs automatic compaction while this member is the leader.
 func (s *Manager) autoCompact(ctx context.Context) {
-	c := newCompactor(s.Config)
+	c := newCompactor(s.Settings)
 	if c == nil {
 		return
 	}
@@ -196,4 +197,4 @@ func (s *Manager) AwaitTrimmed(ctx context.Context, revision int64) error {
 }
 
 // IsAutomatic reports whether automatic compaction is enabled.
-func (s *Manager) IsAutomatic() bool { return newCompactor(s.Config) != nil }
+func (s *Manager) IsAutomatic() bool { return newCompactor(s.Settings) != nil }

@@ -13,17 +13,17 @@ import (
 // revision of an hour earlier. There is a new revision every minute, from 1 on.
 func TestCompactorKeepsItsWindow(t *testing.T) {
 	for _, test := range []struct {
-		config Config
+		config *settings.Settings
 		hours  int
 		want   string
 	}{
-		{Config{Settings: &settings.Settings{CompactionPeriod: time.Hour}}, 4,
+		{&settings.Settings{CompactionPeriod: time.Hour}, 4,
 			"1h0m0s:1 2h0m0s:61 3h0m0s:121 4h0m0s:181"},
-		{Config{Settings: &settings.Settings{CompactionPeriod: 2 * time.Hour}}, 4, "2h0m0s:1 3h0m0s:61 4h0m0s:121"},
-		{Config{Settings: &settings.Settings{CompactionPeriod: 10 * time.Minute}}, 1,
+		{&settings.Settings{CompactionPeriod: 2 * time.Hour}, 4, "2h0m0s:1 3h0m0s:61 4h0m0s:121"},
+		{&settings.Settings{CompactionPeriod: 10 * time.Minute}, 1,
 			"10m0s:1 20m0s:11 30m0s:21 40m0s:31 50m0s:41 1h0m0s:51"},
-		{Config{Settings: &settings.Settings{CompactionRevisions: 50}}, 1, "50m0s:1 55m0s:6 1h0m0s:11"},
-		{Config{Settings: &settings.Settings{CompactionRevisions: 1000}}, 4, ""},
+		{&settings.Settings{CompactionRevisions: 50}, 1, "50m0s:1 55m0s:6 1h0m0s:11"},
+		{&settings.Settings{CompactionRevisions: 1000}, 4, ""},
 	} {
 		c, got := newCompactor(test.config), ""
 		for now := time.Duration(0); now <= time.Duration(test.hours)*time.Hour; now += c.interval() {
@@ -37,7 +37,7 @@ func TestCompactorKeepsItsWindow(t *testing.T) {
 				test.config.CompactionPeriod, test.config.CompactionRevisions, got, test.want)
 		}
 	}
-	if c := newCompactor(Config{Settings: &settings.Settings{}}); c != nil {
+	if c := newCompactor(&settings.Settings{}); c != nil {
 		t.Error("a compactor was created although compaction is disabled")
 	}
 }
@@ -59,12 +59,10 @@ func TestCompactorsOfACluster(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		period := time.Duration(1+r.IntN(1000)) * time.Duration([]time.Duration{time.Second, time.Minute,
 			time.Hour}[r.IntN(3)])
-		interval := newCompactor(Config{Settings: &settings.Settings{CompactionPeriod: period}}).interval()
+		interval := newCompactor(&settings.Settings{CompactionPeriod: period}).interval()
 		var members [3]*compacting
 		startMember := func(i int, now time.Duration) {
-			members[i] = &compacting{compactor: newCompactor(Config{
-				Settings: &settings.Settings{CompactionPeriod: period},
-			}), started: now, next: now}
+			members[i] = &compacting{compactor: newCompactor(&settings.Settings{CompactionPeriod: period}), started: now, next: now}
 		}
 		for i := range members {
 			startMember(i, 0)

@@ -32,8 +32,8 @@ const applyWait = 50 * time.Millisecond
 // reads.
 type lessor struct {
 	view      *part.View
-	node      Node
-	store     Store
+	node      part.Node
+	store     part.Store
 	metrics   *metrics.Metrics
 	committed renewal.Committed
 	// timeout bounds each proposal and read. They are retried after that.

@@ -64,7 +64,7 @@ func (s *Gate) acquire(ctx context.Context) (release func(), err error) {
 func (s *Gate) Raise(ctx context.Context) error {
 	// A Caller makes it a command of level 3. It changes no revision, no user and no hash of keys, and neither alarms
 	// nor authentication reject it.
-	command := kv.Command{Publish: new(s.Self), Caller: &auth.Caller{}}
+	command := kv.Command{Publish: new(s.Self()), Caller: &auth.Caller{}}
 	proposed, err := s.Check(ctx, command)
 	if err != nil {
 		return err

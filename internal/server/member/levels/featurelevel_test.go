@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
@@ -52,7 +53,7 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 			&test.isNew: {{ID: 4, PeerURLs: []string{"only added"}}}, &test.upgraded: {{ID: 4, Name: "m"}},
 		} {
 			n := &oldPeer{published: published}
-			gate := New(Config{Settings: &settings.Settings{}, Node: n, Store: n})
+			gate := New(nodetest.Given{Node: n, Store: n}.Base())
 			if err := gate.checkSurvey(test.members, kv.LevelMax); status.Code(err) != *want {
 				t.Errorf("%s, after %v: %v, want %v", name, published, err, *want)
 			}
@@ -95,7 +96,9 @@ func gateBeside(t *testing.T, level uint32) (*Gate, *oldPeer) {
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: name, Methods: methods}, nil)
 	go s.Serve(n.listener)
 	t.Cleanup(s.Stop)
-	return New(Config{Settings: &settings.Settings{Timeout: testTimeout}, Node: n, Store: n}), n
+	return New(nodetest.Given{
+		Settings: &settings.Settings{Timeout: testTimeout}, Node: n, Store: n,
+	}.Base()), n
 }
 
 // TestRejectionIsRemembered: however many clients use a new feature, the members are surveyed once, and again only
@@ -134,19 +137,10 @@ func (inUse) Level() int { return 2 }
 // survey. There is no member to survey here.
 func TestKnownCommandsNeedNoSurvey(t *testing.T) {
 	for command, m := range map[*kv.Command]*Gate{
-		{Put: &kv.PutRequest{}}: {},
-		{LeaseGrant: &kv.LeaseGrantRequest{}}: {Config: Config{
-			Settings: &settings.Settings{},
-			Store:    inUse{},
-		}},
-		{KeepLeases: &kv.KeepLeasesRequest{}}: {Config: Config{
-			Settings: &settings.Settings{},
-			Store:    inUse{},
-		}},
-		{LeaseRevoke: &kv.LeaseRevokeRequest{}}: {Config: Config{
-			Settings: &settings.Settings{},
-			Store:    inUse{},
-		}},
+		{Put: &kv.PutRequest{}}:                 {},
+		{LeaseGrant: &kv.LeaseGrantRequest{}}:   {Base: nodetest.Given{Store: inUse{}}.Base()},
+		{KeepLeases: &kv.KeepLeasesRequest{}}:   {Base: nodetest.Given{Store: inUse{}}.Base()},
+		{LeaseRevoke: &kv.LeaseRevokeRequest{}}: {Base: nodetest.Given{Store: inUse{}}.Base()},
 	} {
 		if _, err := m.Check(t.Context(), *command); err != nil {
 			t.Errorf("%+v: %v", command, err)

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"errors"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -23,17 +22,16 @@ type lagging struct{ nodetest.Lagging }
 
 // member returns a member that runs on l.
 func (l *lagging) member() *Manager {
-	return newManager(Config{Settings: &settings.Settings{Name: "one", MaxLearners: 1}, ID: 1}, l, l)
+	return newManager(nodetest.Given{
+		Settings: &settings.Settings{Name: "one", MaxLearners: 1}, ID: 1,
+	}, l, l)
 }
 
-func newManager(c Config, n part.Node, st part.Store) *Manager {
-	c.Node, c.Store, c.Logger, c.Timeout = n, st, slog.New(slog.DiscardHandler), testTimeout
-	m := New(c)
-	m.Levels = levels.New(levels.Config{
-		Settings: &settings.Settings{Timeout: c.Timeout},
-		Self:     *m.attributes(), Logger: c.Logger, Node: n, Store: st,
-	})
-	return m
+func newManager(c nodetest.Given, n part.Node, st part.Store) *Manager {
+	c.Node, c.Store = n, st
+	b := c.Base()
+	b.Timeout = testTimeout
+	return New(b, levels.New(b), nil)
 }
 
 // TestChangeAtAServerThatLags: an operator has added a member elsewhere, and now removes or promotes it at a server

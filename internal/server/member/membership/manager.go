@@ -3,55 +3,25 @@ package membership
 
 import (
 	"context"
-	"log/slog"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/internal/server/settings"
-	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
-
-// Node is what the package needs of the Raft node.
-type Node interface {
-	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
-	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
-	ChangeMembers(ctx context.Context, change node.Change) error
-	Status() node.Status
-	Connections() []node.Connection
-	Done() <-chan struct{}
-	Err() error
-}
-
-// Store is what the package needs of the local store.
-type Store interface {
-	Members() []kv.MemberAttributes
-}
-
-// Config has the settings and the dependencies. member.Config and member.Member document them.
-type Config struct {
-	*settings.Settings
-	ID              uint64
-	Logger          *slog.Logger
-	ClientURLs      []string
-	InitialPeerURLs map[uint64][]string
-	PeerTLS         *node.TLS
-
-	Node    Node
-	Store   Store
-	Levels  *levels.Gate
-	History *newhistory.Starter
-}
 
 // Manager combines the Raft configuration with what the members have published. It is safe for concurrent use.
 type Manager struct {
-	Config
+	*part.Base
+	Levels  *levels.Gate
+	History *newhistory.Starter
+
 	Requested RequestedTerms
 }
 
 // New returns a Manager.
-func New(c Config) *Manager { return &Manager{Config: c} }
+func New(b *part.Base, levels *levels.Gate, history *newhistory.Starter) *Manager {
+	return &Manager{Base: b, Levels: levels, History: history}
+}
 
 // Start publishes this member, and then closes ready. Its loops run until ctx ends.
 func (s *Manager) Start(ctx context.Context, start func(func()), ready chan<- struct{}) {

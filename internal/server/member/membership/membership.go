@@ -65,7 +65,7 @@ func (s *Manager) Roster() Roster {
 // address that Raft knows, because the address and the URLs do not change atomically.
 func (s *Manager) PeerURLsOf(m node.Member, recorded []string) []string {
 	atAddress := func(u string) bool { return etcdapi.PeerAddress(u) == m.Address }
-	for _, urls := range [][]string{recorded, s.InitialPeerURLs[uint64(m.ID)]} {
+	for _, urls := range [][]string{recorded, s.initialPeerURLs(uint64(m.ID))} {
 		if slices.ContainsFunc(urls, atAddress) {
 			return s.withTLSScheme(urls)
 		}
@@ -260,4 +260,10 @@ func (s *Manager) awaitMember(ctx context.Context, id uint64, done func(node.Mem
 			return etcdapi.ReadError(ctx, s.Node.Err())
 		}
 	}
+}
+
+// initialPeerURLs is nil for a member that has joined later.
+func (s *Manager) initialPeerURLs(id uint64) []string {
+	m, _ := s.Initial(id)
+	return m.PeerURLs
 }

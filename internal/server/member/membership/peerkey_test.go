@@ -62,7 +62,7 @@ func TestUpdatePeerKey(t *testing.T) {
 			l.Before, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1", Name: keyOfSeed(3)})
 			l.Now.Members[1].Name = old
 			succeeds := test.want == codes.OK && !test.dropsChanges
-			config := Config{Settings: &settings.Settings{Name: "one"}, ID: 1}
+			config := nodetest.Given{Settings: &settings.Settings{Name: "one"}, ID: 1}
 			s := newManager(config, connectedTo2{l, test.dropsChanges}, l)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()

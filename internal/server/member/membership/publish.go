@@ -25,7 +25,7 @@ const (
 // publish replicates this member's name and client URLs, and retries until it succeeds. Success shows that the cluster
 // accepts writes. It returns false if ctx ends first.
 func (s *Manager) publish(ctx context.Context) bool {
-	self := s.attributes()
+	self := new(s.Self())
 	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
 		err := s.PublishOnce(ctx, self)
 		if err == nil {
@@ -72,14 +72,9 @@ func (s *Manager) logPeers() {
 	}
 }
 
-// attributes returns the attributes that this member publishes.
-func (s *Manager) attributes() *kv.MemberAttributes {
-	return &kv.MemberAttributes{ID: s.ID, Name: s.Name, ClientURLs: s.ClientURLs}
-}
-
 // IsUnpublished reports whether the member list still shows this member as unstarted.
 func (s *Manager) IsUnpublished() bool {
-	return part.HasPublished(*s.attributes()) && !part.IsPublished(s.Store.Members(), balsa.NodeID(s.ID))
+	return part.HasPublished(s.Self()) && !part.IsPublished(s.Store.Members(), balsa.NodeID(s.ID))
 }
 
 func (s *Manager) PublishOnce(ctx context.Context, self *kv.MemberAttributes) error {
@@ -143,7 +138,7 @@ func (s *Manager) configuredPeerURLs() []string {
 	if len(s.PeerURLs) > 0 {
 		return s.PeerURLs
 	}
-	return s.InitialPeerURLs[s.ID]
+	return s.initialPeerURLs(s.ID)
 }
 
 // atOwnAddress returns a predicate that reports whether a peer URL has this member's address in the membership.

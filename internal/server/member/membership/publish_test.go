@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"sync/atomic"
 	"syscall"
@@ -78,10 +77,9 @@ func (n *catchUpNode) Read(ctx context.Context, level balsa.ReadConsistency) (ba
 // again.
 func TestPublishRetries(t *testing.T) {
 	t.Parallel()
-	config := Config{
+	config := nodetest.Given{
 		Settings: &settings.Settings{Name: "default"}, ClientURLs: []string{"http://localhost:2379"},
-		ID:     1,
-		Logger: slog.New(slog.DiscardHandler),
+		ID: 1,
 	}
 	st := kv.New()
 	inner, err := node.Open(t.Context(), node.Config{
@@ -110,7 +108,7 @@ func TestPublishRetries(t *testing.T) {
 	}
 	// A store that has not caught up shows an old name. The linearizable read before the check makes it catch up.
 	stale := &staleStore{Store: st, members: st.Members()}
-	other := kv.MemberAttributes{ID: config.ID, Name: "other", ClientURLs: config.AdvertiseClientURLs}
+	other := kv.MemberAttributes{ID: config.ID, Name: "other", ClientURLs: config.Settings.AdvertiseClientURLs}
 	if _, err := inner.Propose(context.Background(), kv.Command{Publish: &other}); err != nil {
 		t.Fatal(err)
 	}
@@ -144,8 +142,8 @@ func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	n := &silentPeer{}
 	n.Now.Members = []node.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}
-	m := newManager(Config{Settings: &settings.Settings{}}, n, n)
-	if err := m.PublishOnce(t.Context(), m.attributes()); status.Code(err) != codes.Unavailable {
+	m := newManager(nodetest.Given{}, n, n)
+	if err := m.PublishOnce(t.Context(), new(m.Self())); status.Code(err) != codes.Unavailable {
 		t.Errorf("publish: %v", err)
 	}
 }

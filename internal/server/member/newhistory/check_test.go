@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
@@ -24,25 +25,29 @@ import (
 )
 
 // alone is the part of a Node that a sole leader in term 3 needs.
-type alone struct{}
+type alone struct{ part.Node }
 
 func (alone) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 0, nil }
 func (alone) Connections() []node.Connection                                   { return nil }
 func (alone) Err() error                                                       { return nil }
 
 func (alone) Status() node.Status {
-	return node.Status{ID: 1, Leader: 1, Term: 3, Members: []node.Member{{ID: 1}}}
+	return node.Status{
+		ID: 1, Cluster: 8, Leader: 1, Term: 3, Members: []node.Member{{ID: 1}},
+	}
 }
 
 // restarted returns the Starter of a new process.
-func restarted(t *testing.T, files vfs.FS, n Node, store Store, isResuming bool) *Starter {
+func restarted(t *testing.T, files vfs.FS, n part.Node, store part.Store, isResuming bool) *Starter {
 	log := slog.New(slog.DiscardHandler)
 	state, err := datadir.Inspect(files, "member")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := Prepare(files, state, isResuming, log)
-	return New(Config{Logger: log, Cluster: 8, Found: found, FS: files, Dir: "member", Node: n, Store: store})
+	return New(nodetest.Given{
+		Logger: log, FS: files, Node: n, Store: store, MemberDir: "member",
+	}.Base(), found, nil)
 }
 
 // TestEvidenceOutlastsACrash: the next process knows of no revert, and cannot reach the archive.
@@ -80,7 +85,9 @@ type trio struct {
 }
 
 func (m *trio) Status() node.Status {
-	return node.Status{ID: 1, Leader: m.leader, Term: 3, Members: []node.Member{{ID: 1}, {ID: 2}, {ID: 3}}}
+	return node.Status{
+		ID: 1, Cluster: 8, Leader: m.leader, Term: 3, Members: []node.Member{{ID: 1}, {ID: 2}, {ID: 3}},
+	}
 }
 
 func (*trio) Connections() []node.Connection { return []node.Connection{{ID: 2, Connected: true}} }
@@ -104,9 +111,7 @@ func (c trioConn) Invoke(_ context.Context, _ string, _, out any, _ ...grpc.Call
 }
 
 func (m *trio) starter(found Directory) *Starter {
-	return New(Config{
-		Logger: slog.New(slog.DiscardHandler), Cluster: 8, Found: found, FS: memfs.New(), Node: m, Store: m, Peers: m,
-	})
+	return New(nodetest.Given{FS: memfs.New(), Node: m, Store: m, Peers: m}.Base(), found, nil)
 }
 
 // TestCheck measures simulated time. Only a copy makes a check wait for the silent member.

@@ -36,22 +36,22 @@ func recordLoss(fsys vfs.FS, dir string, loss datadir.LossFacts, log *slog.Logge
 
 // MarkOriginal lets a later start or recovery tell this directory from a copy of it.
 func (s *Starter) MarkOriginal() {
-	if datadir.ProvenanceOf(s.FS, s.Dir) == datadir.IsOriginal {
+	if datadir.ProvenanceOf(s.Files(), s.MemberDir) == datadir.IsOriginal {
 		return
 	}
-	if err := datadir.MarkOriginal(s.FS, s.Dir); err != nil {
+	if err := datadir.MarkOriginal(s.Files(), s.MemberDir); err != nil {
 		s.Logger.Warn("failed to mark the data directory as the original; a recovery from it would end all leases",
 			"error", err)
 	}
-	if datadir.ProvenanceOf(s.FS, s.Dir) == datadir.IsCopy { // or each restart would start a new history
-		_ = datadir.ForgetProvenance(s.FS, s.Dir) // the warning above has the cause
+	if datadir.ProvenanceOf(s.Files(), s.MemberDir) == datadir.IsCopy { // or each restart would start a new history
+		_ = datadir.ForgetProvenance(s.Files(), s.MemberDir) // the warning above has the cause
 	}
 }
 
 // record durably changes the facts that the directory has. The caller has the turn.
 func (s *Starter) record(loss datadir.LossFacts) {
 	if loss != s.recorded {
-		recordLoss(s.FS, s.Dir, loss, s.Logger)
+		recordLoss(s.Files(), s.MemberDir, loss, s.Logger)
 		s.recorded = loss
 	}
 }

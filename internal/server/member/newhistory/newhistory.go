@@ -13,7 +13,6 @@ package newhistory
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,51 +21,25 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/revclock"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // A leader's check gives up on an archive that has not responded after archiveSilence, and on any after archiveTimeout.
 // Its uploader then finds a loss later.
 const archiveSilence, archiveTimeout = 300 * time.Millisecond, 2 * time.Second
 
-// Node is what the package needs of the Raft node.
-type Node interface {
-	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
-	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
-	Status() node.Status
-	Connections() []node.Connection
-	Err() error
-}
-
-// Store is what the package needs of the local store.
-type Store interface {
-	Revision() (current, compacted int64)
-	History() kv.History
-}
-
-// Config has the dependencies.
-type Config struct {
-	Logger  *slog.Logger
-	Cluster uint64
-	Found   Directory // in Dir
-	FS      vfs.FS
-	Dir     string
-
-	Node  Node
-	Store Store
-	Peers part.Peers
-	// LostEnd, if not nil, is node.Node.LostArchiveEnd.
-	LostEnd func(ctx context.Context, silence, limit time.Duration) (archive.Point, error)
-}
+// LostArchiveEnd is the method of node.Node.
+type LostArchiveEnd func(ctx context.Context, silence, limit time.Duration) (archive.Point, error)
 
 // Starter starts a new history if one is due. It is safe for concurrent use. With a nil Starter, none is due.
 type Starter struct {
-	Config
-	wake chan struct{} // for Run
+	*part.Base
+	Found   Directory      // in MemberDir
+	lostEnd LostArchiveEnd // may be nil
+	cluster uint64
+	wake    chan struct{} // for Run
 
 	turn     chan struct{}     // a semaphore for the checks
 	recorded datadir.LossFacts // owned by the holder of turn
@@ -82,11 +55,14 @@ type Starter struct {
 }
 
 // New returns a Starter.
-func New(c Config) *Starter {
-	s := &Starter{Config: c, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), recorded: c.Found.Loss}
-	s.own = Evidence{IsCopy: c.Found.Provenance == datadir.IsCopy || s.recorded.WasReverted, DueIn: s.recorded.DueIn}
-	s.isForced.Store(c.Found.Forced.Into(c.Cluster))
-	if c.Found.HasRun || s.own != (Evidence{}) {
+func New(b *part.Base, found Directory, lostEnd LostArchiveEnd) *Starter {
+	s := &Starter{
+		Base: b, Found: found, lostEnd: lostEnd, cluster: b.Node.Status().Cluster,
+		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), recorded: found.Loss,
+	}
+	s.own = Evidence{IsCopy: found.Provenance == datadir.IsCopy || s.recorded.WasReverted, DueIn: s.recorded.DueIn}
+	s.isForced.Store(found.Forced.Into(s.cluster))
+	if found.HasRun || s.own != (Evidence{}) {
 		s.isStarting.Store(true)
 		s.requestCheck()
 	}
@@ -106,7 +82,7 @@ func (s *Starter) IsDue() bool {
 	}
 	history := s.Store.History()
 	//mutant:false 2 force-continues-the-old-history
-	return history.IsDue() || s.isForced.Load() && history.Cluster != s.Cluster
+	return history.IsDue() || s.isForced.Load() && history.Cluster != s.cluster
 }
 
 // HasEvidence reports whether this member's own directory may be an older one.
@@ -171,7 +147,7 @@ func (s *Starter) Start(ctx context.Context) error {
 	}
 	s.isForced.Store(false) // or the ID of a later history would look like the old cluster's
 	// With the file, the next force would take the log for incomplete, and end the leases.
-	return datadir.RemoveForced(s.FS, s.Dir)
+	return datadir.RemoveForced(s.Files(), s.MemberDir)
 }
 
 // OnLoss is archive.Settings.OnLoss.
@@ -253,8 +229,8 @@ func (s *Starter) collect(ctx context.Context, isLeader bool) (map[balsa.NodeID]
 	if s.IsDue() || !isLeader && s.evidence() == (Evidence{}) {
 		return nil, nil
 	}
-	if isLeader && s.LostEnd != nil {
-		end, err := s.LostEnd(ctx, archiveSilence, archiveTimeout)
+	if isLeader && s.lostEnd != nil {
+		end, err := s.lostEnd(ctx, archiveSilence, archiveTimeout)
 		if errors.Is(err, archive.ErrNotLeader) {
 			return nil, errChanged
 		}
@@ -298,9 +274,9 @@ func (s *Starter) situation(heard map[balsa.NodeID]Evidence) situation {
 	history, own := s.Store.History(), s.evidence()
 	st := s.Node.Status() // after the history, whose term it bounds
 	now := situation{
-		isRestored: history.IsDue(), isForced: s.isForced.Load() && history.Cluster != s.Cluster,
+		isRestored: history.IsDue(), isForced: s.isForced.Load() && history.Cluster != s.cluster,
 		forceMayLackWrites: !s.Found.Forced.HasEveryWrite,
-		term:               uint64(st.Term), startedIn: termOf(history.Cluster, s.Cluster, uint64(st.Term)),
+		term:               uint64(st.Term), startedIn: termOf(history.Cluster, s.cluster, uint64(st.Term)),
 	}
 	_, now.compacted = s.Store.Revision()
 	for _, m := range st.Members {
@@ -318,9 +294,9 @@ func (s *Starter) situation(heard map[balsa.NodeID]Evidence) situation {
 
 // start logs the command.
 func (s *Starter) start(ctx context.Context, v verdict, now situation) error {
-	request := &kv.NewHistoryRequest{Cluster: s.Cluster, EndLeases: v.endsLeases}
+	request := &kv.NewHistoryRequest{Cluster: s.cluster, EndLeases: v.endsLeases}
 	if !now.isRestored && !now.isForced {
-		request.Cluster = historyID(s.Cluster, now.term)
+		request.Cluster = historyID(s.cluster, now.term)
 		s.noteDue(v, now.term)
 	}
 	old, _ := s.Store.Revision()

@@ -2,11 +2,11 @@ package newhistory
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -54,14 +54,14 @@ func TestStart(t *testing.T) {
 			}
 			check(files.MkdirAll("member"))
 			check(test.forced.Write(files, "member"))
-			config := Config{
-				Logger: slog.New(slog.DiscardHandler), Cluster: cluster, Found: Directory{Forced: test.forced},
-				FS: files, Dir: "member", Node: node, Store: node.Store,
-			}
-			if got := New(config).IsDue(); got != test.raises {
+			found := Directory{Forced: test.forced}
+			base := nodetest.Given{
+				FS: files, Node: node, Store: node.Store, MemberDir: "member",
+			}.Base()
+			if got := New(base, found, nil).IsDue(); got != test.raises {
 				t.Errorf("a new history is due: %v", got)
 			}
-			check(New(config).Start(t.Context()))
+			check(New(base, found, nil).Start(t.Context()))
 			revision, _ := node.Revision()
 			if revision > revclock.Margin != test.raises || node.Store.IsEnding(1) != test.endsLeases {
 				t.Errorf("revision %d; the lease has ended: %v", revision, node.Store.IsEnding(1))
@@ -69,7 +69,7 @@ func TestStart(t *testing.T) {
 			if left, err := datadir.Inspect(files, "member"); err != nil || left.Force != (datadir.Forced{}) {
 				t.Errorf("the directory still has %+v, %v", left.Force, err)
 			}
-			if New(config).IsDue() { // a power failure may bring the record back
+			if New(base, found, nil).IsDue() { // a power failure may bring the record back
 				t.Error("another history is due")
 			}
 		})

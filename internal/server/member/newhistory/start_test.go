@@ -3,7 +3,6 @@ package newhistory
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -11,8 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/revclock"
 	"github.com/balsa-raft/balsa/vfs"
@@ -22,6 +23,7 @@ import (
 // fixedMember applies nothing, and records the proposals.
 type fixedMember struct {
 	alone
+	part.Store
 	revision        int64
 	history         kv.History
 	raftErr, cmdErr error
@@ -42,10 +44,7 @@ func (m *fixedMember) starter(t *testing.T, forced datadir.Forced) *Starter {
 	if err := errors.Join(files.MkdirAll("member"), forced.Write(files, "member")); err != nil {
 		t.Fatal(err)
 	}
-	return New(Config{
-		Logger: slog.New(slog.DiscardHandler), Cluster: 8, Found: Directory{Forced: forced}, FS: files, Dir: "member",
-		Node: m, Store: m,
-	})
+	return New(nodetest.Given{FS: files, Node: m, Store: m, MemberDir: "member"}.Base(), Directory{Forced: forced}, nil)
 }
 
 func TestRequest(t *testing.T) {
@@ -84,7 +83,7 @@ func TestFailedStartKeepsTheRecord(t *testing.T) {
 	for _, m := range []*fixedMember{{raftErr: failure}, {cmdErr: failure}} {
 		s := m.starter(t, forced)
 		err := s.Start(t.Context())
-		if left, _ := datadir.Inspect(s.FS, s.Dir); !errors.Is(err, failure) || left.Force != forced || !s.IsDue() {
+		if left, _ := datadir.Inspect(s.Files(), s.MemberDir); !errors.Is(err, failure) || left.Force != forced || !s.IsDue() {
 			t.Errorf("got %v, and the record %+v", err, left.Force)
 		}
 	}
@@ -103,11 +102,11 @@ func TestWhenACopyBecomesTheOriginal(t *testing.T) {
 		t.Skip("no directory is known to be the original")
 	}
 	start := func(m *fixedMember, dir string) datadir.Provenance {
-		s := New(Config{Logger: slog.New(slog.DiscardHandler), Cluster: 8, FS: vfs.OS(), Dir: dir, Node: m, Store: m})
+		s := New(nodetest.Given{FS: vfs.OS(), Node: m, Store: m, MemberDir: dir}.Base(), Directory{}, nil)
 		if err := s.Start(t.Context()); !errors.Is(err, m.raftErr) {
 			t.Fatal(err)
 		}
-		return datadir.ProvenanceOf(s.FS, dir)
+		return datadir.ProvenanceOf(s.Files(), dir)
 	}
 	original := t.TempDir()
 	if _, err := datadir.NextEpoch(vfs.OS(), original, 1); err != nil {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/settings"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // laggingNode applies entries only when a read waits for them. Every second entry adds a revision.
 type laggingNode struct {
-	Node
+	part.Node
+	part.Store
 	applied    balsa.Index
 	duringRead func() // called by a linearizable read
 }
@@ -32,7 +34,7 @@ func (n *laggingNode) Read(_ context.Context, level balsa.ReadConsistency) (bals
 // TestResponseRelayedDuringARead: the read index may be older than that response, so only the next read covers it.
 func TestResponseRelayedDuringARead(t *testing.T) {
 	n := &laggingNode{}
-	b := New(Config{Settings: &settings.Settings{}, Node: n, Store: n})
+	b := New(nodetest.Given{Node: n, Store: n}.Base(), nil, nil, false)
 	n.duringRead = func() { b.NoteRelayed(Position{}) }
 	for _, want := range []bool{true, false} {
 		if err := b.ReadLatest(t.Context()); err != nil || b.IsBehindClients() != want {
@@ -45,7 +47,7 @@ func TestResponseRelayedDuringARead(t *testing.T) {
 func TestReadWaitsForARelayedPosition(t *testing.T) {
 	for p, want := range map[Position]balsa.Index{{Index: 7}: 7, {Revision: 4}: 8, {Index: 9, Revision: 2}: 9} {
 		n := &laggingNode{applied: 5}
-		b := New(Config{Settings: &settings.Settings{}, Node: n, Store: n})
+		b := New(nodetest.Given{Node: n, Store: n}.Base(), nil, nil, false)
 		b.NoteRelayed(p)
 		b.NoteRelayed(Position{Index: 1, Revision: 1}) // a late response
 		wasBehind := b.IsBehindClients()

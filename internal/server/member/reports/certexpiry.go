@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 const (
@@ -26,7 +28,7 @@ func expiresSoon(c *x509.Certificate, now time.Time) bool {
 }
 
 // earliestExpiries calls visit with the certificate of each side that expires first.
-func (c Config) earliestExpiries(visit func(side string, first *x509.Certificate)) {
+func earliestExpiries(c *settings.Deps, visit func(side string, first *x509.Certificate)) {
 	for _, side := range slices.Sorted(maps.Keys(c.Certificates)) {
 		all := c.Certificates[side]()
 		if len(all) > 0 {
@@ -37,7 +39,7 @@ func (c Config) earliestExpiries(visit func(side string, first *x509.Certificate
 
 // expiryMonitor logs a warning for certificates that expire soon. It is not safe for concurrent use.
 type expiryMonitor struct {
-	config Config
+	config *settings.Deps
 	warned map[string]expiryWarning // by side
 }
 
@@ -47,7 +49,7 @@ type expiryWarning struct {
 }
 
 func (s *Reporter) watchCertificates(ctx context.Context) {
-	e := &expiryMonitor{config: s.Config, warned: map[string]expiryWarning{}}
+	e := &expiryMonitor{config: &s.Deps, warned: map[string]expiryWarning{}}
 	tick := time.NewTicker(expiryCheckInterval)
 	defer tick.Stop()
 	for {
@@ -61,7 +63,7 @@ func (s *Reporter) watchCertificates(ctx context.Context) {
 }
 
 func (e *expiryMonitor) check(now time.Time) {
-	e.config.earliestExpiries(func(side string, c *x509.Certificate) {
+	earliestExpiries(e.config, func(side string, c *x509.Certificate) {
 		lastWarning := e.warned[side]
 		expired := !now.Before(c.NotAfter)
 		changed := !c.Equal(lastWarning.cert) || expired && lastWarning.at.Before(c.NotAfter) ||

@@ -25,9 +25,8 @@ func TestCertificatesThatEnd(t *testing.T) {
 	}
 	inUse := []*x509.Certificate{made("long", 0, 5000), made("year", 0, 365)}
 	var log bytes.Buffer
-	e := &expiryMonitor{warned: map[string]expiryWarning{}, config: Config{
-		Settings: &settings.Settings{},
-		Logger:   slog.New(slog.NewTextHandler(&log, nil)),
+	e := &expiryMonitor{warned: map[string]expiryWarning{}, config: &settings.Deps{
+		Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Certificates: map[string]func() []*x509.Certificate{
 			"client": func() []*x509.Certificate { return inUse },
 			"peer":   func() []*x509.Certificate { return nil },

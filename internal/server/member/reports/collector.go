@@ -338,13 +338,13 @@ var collected = []gaugeSpec{
 	readEach(prometheus.GaugeValue, "balsa_certificate_end_timestamp_seconds",
 		"Expiry of this member's client or peer certificate, as a Unix time.",
 		func(s *state, emit sink) {
-			s.earliestExpiries(func(side string, c *x509.Certificate) { emit(float64(c.NotAfter.Unix()), side) })
+			earliestExpiries(&s.Deps, func(side string, c *x509.Certificate) { emit(float64(c.NotAfter.Unix()), side) })
 		}, "side"),
 	readEach(prometheus.GaugeValue, "balsa_certificate_ends_soon",
 		"1 if less than a fifth of the certificate's lifetime and less than 30 days remain.",
 		func(s *state, emit sink) {
 			now := time.Now()
-			s.earliestExpiries(func(side string,
+			earliestExpiries(&s.Deps, func(side string,
 				c *x509.Certificate) {
 				emit(metrics.BoolValue(expiresSoon(c, now)), side)
 			})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -17,7 +18,7 @@ const (
 
 // WeighKeys visits the keys of a range in small steps, each on the then current store. Concurrent writes may or may not
 // be visited. It returns false if ctx is done first.
-func WeighKeys(ctx context.Context, st Store, from, end string, visit func(kv.Weight)) bool {
+func WeighKeys(ctx context.Context, st part.Store, from, end string, visit func(kv.Weight)) bool {
 	for next := from; ; {
 		step := time.Now()
 		if next = st.Weigh(next, end, ScanStep, visit); next == "" {

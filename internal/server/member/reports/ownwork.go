@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/cputime"
 	"github.com/balsa-raft/balsa/internal/budget"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // ownWorkSamples is how many samples, one per second, a report's OwnWork covers.
@@ -16,7 +17,7 @@ const ownWorkSamples = 4
 
 // ownWork measures how busy the member keeps itself. It is safe for concurrent use.
 type ownWork struct {
-	store Store
+	store part.Store
 
 	mu      sync.Mutex
 	samples []workSample // oldest first

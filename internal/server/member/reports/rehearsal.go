@@ -30,7 +30,7 @@ func (s *Reporter) addCertificates(r *diagnosis.Report) {
 			Side: side, Subject: c.Subject.String(), NotAfter: c.NotAfter, Soon: expiresSoon(c, r.Time),
 		})
 	}
-	s.earliestExpiries(add)
+	earliestExpiries(&s.Deps, add)
 	if r.Restart != nil {
 		for _, side := range slices.Sorted(maps.Keys(r.Restart.Issuers)) {
 			add(side, r.Restart.Issuers[side])

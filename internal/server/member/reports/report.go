@@ -135,7 +135,8 @@ func (s *Reporter) ReportedMembers(n node.Status) (all []diagnosis.Member) {
 	published := s.Store.Members()
 	for _, m := range n.Members {
 		entry := raftreport.Member(m)
-		entry.Name, entry.PeerURLs = s.InitialNames[uint64(m.ID)], s.Membership.PeerURLsOf(m, nil)
+		initial, _ := s.Initial(uint64(m.ID))
+		entry.Name, entry.PeerURLs = initial.Name, s.Membership.PeerURLsOf(m, nil)
 		entry.Replica = isReplica(m)
 		for _, a := range published {
 			if a.ID == uint64(m.ID) {
@@ -164,4 +165,4 @@ func (s *state) store() diagnosis.Store {
 }
 
 // hasRealDir reports whether Dir is a directory of the operating system.
-func (c *Config) hasRealDir() bool { return c.Env.FS == nil }
+func (s *Reporter) hasRealDir() bool { return s.Env.FS == nil }

@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -36,7 +37,7 @@ type sampler struct {
 	compactedAt time.Time
 }
 
-func newSampler(dir string, st Store, start func(func())) *sampler {
+func newSampler(dir string, st part.Store, start func(func())) *sampler {
 	return &sampler{
 		started: diagnosis.Now(), old: oldBytes{store: st, start: start}, probe: diskprobe.Fsync{Dir: dir},
 		work: ownWork{store: st},
@@ -87,7 +88,7 @@ const (
 
 // oldBytes counts what a compaction would free: on demand, and in the background.
 type oldBytes struct {
-	store Store
+	store part.Store
 	start func(func())
 
 	mu        sync.Mutex

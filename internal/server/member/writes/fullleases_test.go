@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/server/admit"
-	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestLeasesGetFull(t *testing.T) {
 	const fitting, late = 2 * ManyKeys, 25 * putsPerCount // odds of no count in late puts: 1 in 70 billion
 	st := kv.New()
-	s := New(Config{Settings: &settings.Settings{}, Store: st, Budget: &admit.Budget{}})
+	s := New(nodetest.Given{Store: st, Node: &nodetest.Lagging{}}.Base(), Parts{Budget: &admit.Budget{}})
 	s.Budget.SetCapacity(fitting * tombstoneBytes)
 	apply := func(c kv.Command) {
 		if err := st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}})); err != nil {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/server/settings"
@@ -15,10 +16,10 @@ import (
 
 func TestLongKeysAreRejected(t *testing.T) {
 	used := int64(8<<20 - 1)
-	s := New(Config{
-		Settings: &settings.Settings{MemoryBytes: 256 << 20}, Budget: &admit.Budget{},
-		Disk: &platform.Disk{KeyMemory: func() int64 { return used }},
-	})
+	s := New(nodetest.Given{
+		Settings: &settings.Settings{MemoryBytes: 256 << 20},
+		Disk:     &platform.Disk{KeyMemory: func() int64 { return used }}, Node: &nodetest.Lagging{},
+	}.Base(), Parts{Budget: &admit.Budget{}})
 	put := func(n int) kv.Op { return kv.Op{Put: &kv.PutRequest{Key: make([]byte, n)}} }
 	txn := func(op kv.Op) kv.Op { return kv.Op{Txn: &kv.TxnRequest{Failure: []kv.Op{op, put(1)}}} }
 	if err := s.checkLongKeys(put(1 << 20)); err != nil {

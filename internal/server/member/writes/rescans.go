@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/budget/fair"
 	"github.com/balsa-raft/balsa/internal/server/call/ranges"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -103,7 +104,7 @@ func (s *Proposer) checkRescans(ctx context.Context, t *kv.TxnRequest) error {
 // weighing adds up the rescans of a transaction. It calls Store.Weigh in turns with other scans.
 type weighing struct {
 	ctx   context.Context
-	store Store
+	store part.Store
 	slot  fair.Scan
 	keys  int64 // since the last turn
 	total int64

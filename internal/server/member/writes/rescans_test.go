@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -17,7 +18,7 @@ import (
 // TestRescansAreBounded: many passes over the same keys are rejected, but any number of disjoint ranges is allowed.
 func TestRescansAreBounded(t *testing.T) {
 	st := kv.New()
-	s := New(Config{Settings: &settings.Settings{}, Store: st, Budget: &admit.Budget{}})
+	s := New(nodetest.Given{Store: st, Node: &nodetest.Lagging{}}.Base(), Parts{Budget: &admit.Budget{}})
 	const keys = 4000
 	for i := range keys {
 		c := kv.Command{Put: &kv.PutRequest{Key: fmt.Appendf(nil, "/%04d", i)}}
@@ -54,7 +55,9 @@ func TestRescansAreBounded(t *testing.T) {
 // changes. The check only weighs keys, so a store in memory stands in for the disk.
 func TestPagesAreCharged(t *testing.T) {
 	st := kv.New()
-	s := New(Config{Settings: &settings.Settings{OnDisk: true}, Store: st, Budget: &admit.Budget{}})
+	s := New(nodetest.Given{
+		Settings: &settings.Settings{OnDisk: true}, Store: st, Node: &nodetest.Lagging{},
+	}.Base(), Parts{Budget: &admit.Budget{}})
 	const keys = 10_000
 	var puts, deletes, apart []kv.Op
 	for i := range keys {

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/metrics"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -34,11 +35,11 @@ func withTable(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		raftNode := &nodetest.Lagging{}
 		raftNode.Before, raftNode.Now = nodetest.Three(node.Member{ID: 3})
-		config := member.Config{
+		config := member.Config{Setup: part.Setup{
 			Settings: &settings.Settings{MemoryBytes: 1 << 30},
 			Deps:     settings.Deps{Logger: slog.New(slog.DiscardHandler)},
 			Metrics:  metrics.New(false), Health: &health.Signal{},
-		}
+		}}
 		config.MaxClientConnections, config.MaxClientStreams, config.MaxClientWatches = -1, -1, -1
 		config.MaxClientRequestRate, config.MaxClientAnswerBytes = -1, -1
 		f := &fixture{t: t}
