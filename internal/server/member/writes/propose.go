@@ -3,14 +3,10 @@ package writes
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
 	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa"
@@ -27,58 +23,20 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-var errRehearsal = status.Error(codes.FailedPrecondition, "balsa: this cluster only rehearses a takeover, and "+
-	"accepts no writes: use the endpoints of the production cluster")
-
 // Propose replicates a command and returns the store's response. It returns errors for the client.
 func (s *Proposer) Propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
-	//mutant:false rehearsal-accepts-writes
-	if s.IsRehearsal {
-		return nil, errRehearsal
-	}
 	shared := callctx.TakeSharedWrite(ctx, request)
 	//mutant:false forwarded-write-proposed-twice
 	if shared.Result != nil {
 		return s.responseOf(ctx, shared.Result)
 	}
 	command.Caller = s.Access.CallerOf(ctx, request)
-	if err := command.Check(s.TxnLimits()); err != nil {
-		return nil, etcdapi.StoreError(err)
-	}
 	size := proto.Size(request)
-	if size > s.MaxRequestBytes {
-		reason := fmt.Sprintf(etcdapi.TooLarge, strconv.Itoa(size), strconv.Itoa(s.MaxRequestBytes))
-		etcdapi.SetReason(ctx, s.Store, reason)
-		return nil, rpctypes.ErrGRPCRequestTooLarge
-	}
-	done, err := s.admit(ctx, kv.Op{Put: command.Put, DeleteRange: command.DeleteRange, Txn: command.Txn})
-	if err != nil {
+	var held reservations
+	defer held.release()
+	if err := s.check(ctx, &command, size, &held); err != nil {
 		return nil, err
 	}
-	defer done()
-	if err := s.Reads.RequireLeader(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.Reads.AwaitHistory(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.Quota.Check(ctx, command); err != nil {
-		return nil, err
-	}
-	if err := s.checkLeaseSize(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
-		return nil, err
-	}
-	if err := s.checkLongKeys(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
-		return nil, err
-	}
-	if err := s.checkShares(ctx, &command, size); err != nil {
-		return nil, err
-	}
-	proposed, err := s.Levels.Check(ctx, command)
-	if err != nil {
-		return nil, err
-	}
-	defer proposed()
 	s.Metrics.Pending.Add(1)
 	result, err := s.proposeInTurn(ctx, command, size, shared.Tag)
 	s.Metrics.Pending.Add(-1)
@@ -103,35 +61,6 @@ func (s *Proposer) responseOf(ctx context.Context, r *kv.Response) (*kv.Response
 	}
 	return r, nil
 }
-
-// admit rejects a write that this member has no memory or time for, before it has any effect. The caller calls done at
-// the end.
-func (s *Proposer) admit(ctx context.Context, op kv.Op) (done func(), err error) {
-	if err := s.checkRescans(ctx, op.Txn); err != nil {
-		return nil, err
-	}
-	if err := s.chargeTombstones(ctx, op); err != nil {
-		return nil, err
-	}
-	return s.reserveResponse(ctx, op)
-}
-
-// responseWaitMax bounds reserveResponse for a call without a deadline: the memory may not be held by writes at all.
-const responseWaitMax = time.Minute
-
-// reserveResponse waits for as long as other writes are applied, because those release their responses.
-func (s *Proposer) reserveResponse(ctx context.Context, op kv.Op) (done func(), err error) {
-	for waited := budget.Wait; ; waited += budget.Wait {
-		before := s.window.completed.Load()
-		done, err = s.Responses.Reserve(ctx, op)
-		isMoving := budget.Temporary(err) && s.window.completed.Load() != before
-		if !isMoving || ctx.Err() != nil || waited >= responseWaitMax {
-			return done, err
-		}
-	}
-}
-
-func (s *Proposer) TxnLimits() kv.Limits { return kv.Limits{TxnOpsMax: s.MaxTxnOps} }
 
 // proposeInTurn proposes a command of a request with the given size, once it fits into the window.
 func (s *Proposer) proposeInTurn(

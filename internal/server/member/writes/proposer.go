@@ -1,4 +1,5 @@
-// Package writes validates a client's command, checks it against all limits, and proposes it.
+// Package writes validates a client's command, checks it against all limits, and proposes it. checks.go lists
+// the checks.
 package writes
 
 import (
