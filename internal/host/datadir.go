@@ -1,8 +1,6 @@
 package host
 
 import (
-	"io"
-
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/wal"
@@ -130,15 +128,6 @@ func Bootstrap(fsys vfs.FS, dir string, b BootstrapData) (Identity, error) {
 
 // Adopt prepares an empty directory for a member of a cluster that another system has run so far.
 func Adopt(fsys vfs.FS, dir string, b BootstrapData) error { return directory.Adopt(fsys, dir, b) }
-
-// FillSnapshot gives a restored member that has never run a full snapshot, if it has only metadata.
-func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
-	dir, err = datadir.Find(fsys, dir)
-	if err != nil {
-		return false, err
-	}
-	return directory.FillSnapshot(fsys, dir, state)
-}
 
 // Succeed sets the cluster ID of a directory that Bootstrap has just created, and records its previous cluster IDs.
 func Succeed(fsys vfs.FS, dir string, previous []uint64, cluster uint64) error {

@@ -26,7 +26,6 @@ func TestMigrateCheckOfFiles(t *testing.T) {
 	noError(t, os.WriteFile(file, []byte("data-dir: "+p.Dir), 0o600))
 	blocks("is etcd's data directory", "--config-file", file, "--data-dir", t.TempDir())
 	blocks("would start empty", "--data-dir", t.TempDir())
-	blocks("--store memory cannot convert", "--store=memory")
 	blocks("if the WAL is elsewhere", "--wal-dir", t.TempDir())
 	blocks("belongs to cluster", "--data-dir", other.Dir)
 	noError(t, other.Stop())

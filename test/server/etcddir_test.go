@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // The library does not migrate etcd's data, so it would bootstrap an empty cluster beside it.
@@ -20,7 +20,7 @@ func TestEveryOpenRejectsEtcdsDirectory(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(c.Dir, "member", "snap"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	_, errNode := node.Open(t.Context(), c.BootstrapConfig(id), storemachine.InMemory(kv.New()))
+	_, errNode := node.Open(t.Context(), c.BootstrapConfig(id), storemachine.New(teststore.NewDurable(t)))
 	_, errHost := node.OpenHost(t.Context(), c.BootstrapConfig(id))
 	for i, err := range []error{errNode, errHost} {
 		if err == nil || !strings.Contains(err.Error(), "has etcd's data") {

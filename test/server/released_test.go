@@ -3,7 +3,6 @@ package server_test
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -88,12 +87,10 @@ func (c *stored) open() {
 
 func (c *stored) start(config testserver.Config) {
 	c.t.Helper()
-	if *storeFlag == "disk" {
-		options := disk.Options{Dir: filepath.Join(config.Dir, "store"), CacheBytes: 1 << 20, MemtableBytes: 1 << 20}
-		options.Logger = config.Logger
-		config.StoreCacheBytes = 16 << 10 // so that most keys are read from the disk
-		config.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
-	}
+	options := disk.Options{Dir: filepath.Join(config.Dir, "store"), CacheBytes: 1 << 20, MemtableBytes: 1 << 20}
+	options.Logger = config.Logger
+	config.StoreCacheBytes = 16 << 10 // so that most keys are read from the disk
+	config.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
 	s, err := testserver.Open(c.t.Context(), config)
 	if err != nil {
 		c.t.Fatalf("%s: %v", config.Name, err)
@@ -229,5 +226,3 @@ func TestReleasedDataDirs(t *testing.T) {
 		})
 	}
 }
-
-var storeFlag = flag.String("store", "disk", "where members keep their keys: disk or memory")

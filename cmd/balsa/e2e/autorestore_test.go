@@ -191,7 +191,7 @@ func TestAutoRestoreSoleMember(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	archive := t.TempDir()
-	n := newBackedUpCluster(t, 1, nil, "--backup-url", archive, "--store=memory")
+	n := newBackedUpCluster(t, 1, nil, "--backup-url", archive)
 	first := n.processes[0]
 	n.stopAndWipe("flushed at the stop")
 	n.expectFailure(cli.ExitFailure, "automatic restore failed", "--backup-url", filepath.Join(archive, "missing"))

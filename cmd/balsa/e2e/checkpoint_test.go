@@ -26,9 +26,8 @@ func (n *testCluster) putLarge(keys int, lease int64) {
 	}
 }
 
-// TestJoinFromCheckpoint: members join a cluster whose log is compacted, under load. One with a disk store gets the
-// leader's files, also if it is killed meanwhile. One with a memory store gets a full snapshot. All end up with
-// the same keys, leases and users.
+// TestJoinFromCheckpoint: members join a cluster whose log is compacted, under load. They get the leader's files,
+// also if one is killed meanwhile. All end up with the same keys, leases and users.
 func TestJoinFromCheckpoint(t *testing.T) {
 	long.Test(t)
 	n := newTestCluster(t)
@@ -49,7 +48,7 @@ func TestJoinFromCheckpoint(t *testing.T) {
 	disk.Kill()
 	disk.start(t)
 	n.awaitVoters(2)
-	n.start(n.make("--join", first.Client, "--store", "memory"))
+	n.start(n.make("--join", first.Client))
 	n.awaitVoters(3)
 	l.stop()
 	l.wait.Wait()
@@ -66,7 +65,7 @@ func TestJoinFromCheckpoint(t *testing.T) {
 		}
 	}
 	files, full := strings.Count(logs, `"checkpoint":true`), strings.Count(logs, `"checkpoint":false`)
-	if files == 0 || full == 0 {
+	if files < 2 || full > 0 {
 		t.Errorf("%d checkpoints and %d full snapshots were sent:\n%s", files, full, logs)
 	}
 	if left, _ := filepath.Glob(filepath.Join(disk.Dir, "member/snapshots", "ckpt-*")); len(left) > 0 {

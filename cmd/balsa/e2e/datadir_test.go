@@ -64,16 +64,16 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 	p.Kill()
 
 	// startRestored starts a server on a data directory restored from this one.
-	startRestored := func(store string, more ...string) {
+	startRestored := func(isExact bool, more ...string) {
 		t.Helper()
-		made := n.make("--store", store)
+		made := n.make()
 		made.Args = append(made.Args, "--initial-advertise-peer-urls", made.Peer)
 		n.restore(made, dir, more...)
 		n.start(made)
 		made.awaitReady(t)
 		conn := n.conns[len(n.conns)-1]
 		expectKeys(t, conn, want)
-		if h := hashKV(t, conn, 0); store == "disk" && h.Hash != hash.Hash {
+		if h := hashKV(t, conn, 0); isExact && h.Hash != hash.Hash {
 			t.Errorf("the new cluster has HashKV %d, the old one %d", h.Hash, hash.Hash)
 		}
 		if got := made.at(t, "lease", "timetolive", "7", "--keys"); !strings.Contains(got, "leased") {
@@ -90,18 +90,14 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 		if st := statusOf(t, dir); st.HashKV != hash.Hash || st.Leases != 1 || st.TotalKey != int64(len(want)) {
 			t.Errorf("%s: the data directory has %+v, and the server had %+v", when, st, hash)
 		}
-		startRestored("disk", "--bump-revision", "0")
-		startRestored("memory", "--keep-leases")
+		startRestored(true, "--bump-revision", "0")
+		startRestored(false, "--keep-leases")
 		if !maps.Equal(readFiles(t, dir), files) {
 			t.Errorf("%s: the data directory has changed", when)
 		}
 		clitest.NoTemporaryFiles(t, temporary)
 	}
 	read("killed")
-	if got := try(t, "", append(p.Args, "--store", "memory")...); got.code != cli.ExitInput ||
-		!strings.Contains(got.err, "start it with --store disk") {
-		t.Errorf("with --store memory: %+v", got)
-	}
 	p.restart(t, "--force-new-cluster")
 	expectKeys(t, conn, want)
 	hash = hashKV(t, conn, 0) // the force has compacted

@@ -508,17 +508,19 @@ func TestDoctorWithAuth(t *testing.T) {
 	doctor.first("no-quorum", "There is no quorum for m0")
 }
 
-// TestStatusOfRestartedMemberWithoutLeader: m0 has applied nothing, so it serves no member list.
+// TestStatusOfRestartedMemberWithoutLeader: m0 has lost its store and applied nothing, so it serves no member
+// list.
 func TestStatusOfRestartedMemberWithoutLeader(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	c := startCluster(t, "--store", "memory")
+	c := startCluster(t)
 	m0 := c.processes[0]
 	status := func(want string, flags ...string) {
 		t.Helper()
 		for _, p := range c.processes {
 			p.Kill()
 		}
+		noError(t, os.RemoveAll(filepath.Join(m0.Dir, "member/store")))
 		m0.start(t)
 		await(t, "the table", func() bool {
 			got := try(t, "", append([]string{"status", "--endpoints", m0.Client}, flags...)...)

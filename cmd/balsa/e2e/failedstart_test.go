@@ -298,9 +298,6 @@ func TestStartWithWrongSettings(t *testing.T) {
 			}
 		}
 	}
-	if err := s.start(t, func(c *testserver.Config) { c.OpenStore = nil }); err == nil {
-		t.Error("a store in memory starts without the keys")
-	}
 	// The end of the snapshot is checked first, and its blocks only when they are read.
 	corrupt := old.clone(t)
 	names, _ := filepath.Glob(filepath.Join(corrupt.dir, "snapshots", "*"))
@@ -355,7 +352,6 @@ func TestForceNewClusterThatFails(t *testing.T) {
 		args []string
 	}{
 		{torn, torn.manifest(t), []string{force}},
-		{whole, "--store disk", []string{force, "--store", "memory"}},
 		{whole, "is in use by", []string{force, "--listen-peer-urls", "http://" + taken.Addr().String()}},
 		{whole, "is in use by", []string{force, "--listen-client-urls", "http://" + taken.Addr().String()}},
 		{forced, "is in use by", []string{"--listen-client-urls", "http://" + taken.Addr().String()}},
@@ -402,8 +398,7 @@ func TestDirectoryOfAHost(t *testing.T) {
 		"--listen-client-urls", "http://" + loopback.Address(t),
 	}
 	for _, args := range [][]string{
-		append(slices.Clip(serve), "--store", "disk"),
-		append(slices.Clip(serve), "--store", "memory"),
+		serve,
 		append(slices.Clip(serve), "--force-new-cluster"),
 		{"snapshot", "restore", s.dir, "--data-dir", filepath.Join(t.TempDir(), "new")},
 	} {

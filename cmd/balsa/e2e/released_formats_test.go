@@ -232,14 +232,14 @@ func TestReleasedReports(t *testing.T) {
 	})
 }
 
-// TestReleasedLeaseEpoch: only the leases from after a recovery can be renewed. The disk store has the epoch itself,
-// and the memory store gets it from the snapshot.
+// TestReleasedLeaseEpoch: only the leases from after a recovery can be renewed. The store has the epoch itself, and
+// a conversion gets it from the snapshot.
 func TestReleasedLeaseEpoch(t *testing.T) {
 	long.Test(t)
 	for _, store := range []string{"disk", "memory"} {
 		t.Run(store, func(t *testing.T) {
 			forFixtures(t, "lease-epoch", func(t *testing.T, u unpacked) {
-				u.serve("--store=" + store)
+				u.serveAs(store)
 				post := func(path string, id int) string {
 					response, err := u.Post(subject, "/v3/lease/"+path, fmt.Sprintf(`{"ID": %d, "TTL": 3600}`, id))
 					noError(t, err)

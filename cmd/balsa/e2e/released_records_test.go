@@ -97,6 +97,16 @@ func (u unpacked) revisions(key string) (store, written int64) {
 	return response.Header.Revision, response.KVs[0].Revision
 }
 
+// serveAs serves the fixture as the directory of the "disk" store, or of the "memory" store, which has no store files.
+func (u unpacked) serveAs(store string) {
+	if store == "memory" {
+		for _, dir := range []string{"m0/store", "m0/member/store"} {
+			noError(u.t, os.RemoveAll(u.path(dir)))
+		}
+	}
+	u.serve("--store=" + store)
+}
+
 // TestReleasedNewHistory: the revision is raised if that was due, and only then.
 func TestReleasedNewHistory(t *testing.T) {
 	long.Test(t)
@@ -104,7 +114,7 @@ func TestReleasedNewHistory(t *testing.T) {
 	for _, store := range []string{"disk", "memory"} {
 		t.Run("due/"+store, func(t *testing.T) {
 			forFixturesSince(t, "0.8.0", "history-due-*", func(t *testing.T, u unpacked) {
-				u.serve("--store=" + store)
+				u.serveAs(store)
 				if revision, written := u.revisions("second"); revision < raisedMin || written != 3 {
 					t.Errorf("the store is at revision %d, and the last key at %d", revision, written)
 				}
@@ -112,7 +122,7 @@ func TestReleasedNewHistory(t *testing.T) {
 		})
 		t.Run("started/"+store, func(t *testing.T) {
 			forFixturesSince(t, "0.8.0", "history-started", func(t *testing.T, u unpacked) {
-				u.serve("--store=" + store)
+				u.serveAs(store)
 				if revision, written := u.revisions("third"); revision < raisedMin || written != revision {
 					t.Errorf("the store is at revision %d, and the last key at %d", revision, written)
 				}

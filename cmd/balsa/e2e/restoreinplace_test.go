@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// TestRestoreInPlace restores so much that the disk store is the only copy. That member forms a cluster with one that
-// starts with --store memory, and another joins.
+// TestRestoreInPlace restores so much that the store is the only copy. Two such members form a cluster, also if one has
+// --store memory, and another joins.
 func TestRestoreInPlace(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -300,30 +300,6 @@ func (b BootstrapData) writeMetadata(fsys vfs.FS, dir string, cluster, incarnati
 	return errors.Join(err, log.Close())
 }
 
-// FillSnapshot replaces the metadata-only snapshot of a restored member that has never run with a full one, so that a
-// state machine without KeepsAlone can start from it. In any other directory it does nothing.
-func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
-	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
-		f, err := readDir(fsys, dir, o, nil)
-		if err != nil || len(f.Groups) != 1 {
-			return err
-		}
-		hasRun := f.Groups[0].Log.Last != 1
-		if hasRun || !f.Groups[0].Snapshot.Small {
-			return nil
-		}
-		m := f.Groups[0].Snapshot
-		b := BootstrapData{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
-		b.Members, err = raft.DecodeConfiguration(m.Configuration)
-		if err == nil {
-			_, err = b.writeState(fsys, fspath.Join(dir, datadir.SnapshotsDir))
-		}
-		filled = err == nil
-		return err
-	})
-	return filled, err
-}
-
 // Succeed sets the cluster ID of a directory that Bootstrap has just created, and records its previous cluster IDs.
 func Succeed(fsys vfs.FS, dir string, previous []uint64, cluster uint64) error {
 	return WithDir(fsys, dir, func(o datadir.Manifest) error {

@@ -61,15 +61,15 @@ func testAllocations(t *testing.T) {
 	}
 	floorClient := pb.NewKVClient(dial(t, l.Addr().String()))
 	floor := allocations(0, func() (any, error) { return floorClient.Range(ctx, get) })
-	client := pb.NewKVClient(dial(t, start(t, keysInMemory).address()))
+	client := pb.NewKVClient(dial(t, start(t, nil).address()))
 	for _, test := range []struct {
 		name string
 		call func() (any, error)
 		most float64
 	}{
 		{"put", func() (any, error) { return client.Put(ctx, put) }, 42},
-		{"get", func() (any, error) { return client.Range(ctx, get) }, 31},
-		{"txn", func() (any, error) { return client.Txn(ctx, txn) }, 78},
+		{"get", func() (any, error) { return client.Range(ctx, get) }, 35},
+		{"txn", func() (any, error) { return client.Txn(ctx, txn) }, 80},
 	} {
 		if got := allocations(floor+test.most, test.call) - floor; got > test.most {
 			t.Errorf("a %s makes %.0f allocations, want at most %.0f", test.name, got, test.most)

@@ -42,7 +42,7 @@ func testAnonymousClientsAfterAStart(t *testing.T) {
 	configs := pairOf(t)
 	var pair [2]*testServer
 	for i := range pair {
-		keysInMemory(&configs[i]) // a store on disk knows the users at once
+		losesStore(&configs[i]) // or it would know the users at once
 		pair[i] = open(t, configs[i])
 	}
 	<-pair[0].Ready()

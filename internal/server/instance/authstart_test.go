@@ -58,15 +58,15 @@ func (s *testServer) expectNoAnonymousAccess(t *testing.T) {
 
 // restartAlone returns a voter and a replica that have restarted without a quorum, and have applied nothing.
 func restartAlone(t *testing.T, before func(*testServer)) (voter, replica *testServer) {
-	first := startInitialMember(t, keysInMemory)
+	first := startInitialMember(t, losesStore)
 	configs := []Config{first.add(t, false), {}}
-	keysInMemory(&configs[0])
+	losesStore(&configs[0])
 	voter = open(t, configs[0])
 	<-voter.Ready()
 	eventually(t, "the promotion", func() bool { return first.voters() == 2 })
 	configs[1] = first.add(t, true)
 	configs[1].Replica = true
-	keysInMemory(&configs[1])
+	losesStore(&configs[1])
 	replica = open(t, configs[1])
 	<-replica.Ready()
 	before(replica)

@@ -45,18 +45,19 @@ func TestCheckpointHasBacklog(t *testing.T) {
 	open := func() (kv.Disk, error) { return disk, nil }
 	c := testConfig(t)
 	c.OpenStore, c.StoreCacheBytes = open, 1<<20
-	_, sm, err := newTestRun(t, c).openStore()
+	r := newTestRun(t, c)
+	sm, err := r.openStore()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range []balsa.Index{6, 7} { // the first batch is written at once
 		grant := kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: int64(i), TTL: 60}}
 		batch := []balsa.Entry[kv.Command, kv.Response]{{Index: i, Term: 1, Command: grant}}
-		if err := sm.(diagnosedStore).Apply(slices.Values(batch)); err != nil || disk.committed != 6 {
+		if err := sm.Apply(slices.Values(batch)); err != nil || disk.committed != 6 {
 			t.Fatalf("after entry %d the disk is at entry %d, want 6: %v", i, disk.committed, err)
 		}
 	}
-	if _, err := sm.machine().Features.Checkpoints.Checkpoint(); err != nil || disk.checkpointed != 7 {
+	if _, err := r.describe(sm).Features.Checkpoints.Checkpoint(); err != nil || disk.checkpointed != 7 {
 		t.Errorf("the checkpoint is at entry %d, want 7: %v", disk.checkpointed, err)
 	}
 }

@@ -24,12 +24,8 @@ func startCorruptible(t *testing.T, change func(*Config)) []*testServer {
 	return all
 }
 
-// makeDiskCorruptible returns a flag that makes the member's disk return wrong values without a checksum error. It
-// returns nil if keys are in memory.
+// makeDiskCorruptible returns a flag that makes the member's disk return wrong values without a checksum error.
 func makeDiskCorruptible(c *Config) *atomic.Bool {
-	if c.OpenStore == nil {
-		return nil
-	}
 	open, corrupt := c.OpenStore, new(atomic.Bool)
 	c.OpenStore = func() (kv.Disk, error) {
 		d, err := open()

@@ -54,18 +54,7 @@ func (s *testServer) corrupt(t *testing.T) {
 	if _, err := s.Node.Read(t.Context(), balsa.Linearizable); err != nil {
 		t.Fatal(err)
 	}
-	if s.corruptDisk != nil { // a value in memory is only a cached copy, which hashes do not read
-		s.corruptDisk.Store(true)
-		return
-	}
-	stored, err := s.Store.Range(kv.RangeRequest{Key: []byte("k")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	underLock := func(func(balsa.Entry[kv.Command, kv.Response]) bool) { stored.KVs[0].Value[0] ^= 1 }
-	if err := s.Store.(*kv.Store).Apply(underLock); err != nil {
-		t.Fatal(err)
-	}
+	s.corruptDisk.Store(true)
 }
 
 func (s *testServer) corruptAlarms() []uint64 {

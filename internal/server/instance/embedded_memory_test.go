@@ -9,8 +9,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/budget"
 	"github.com/balsa-raft/balsa/internal/server/settings"
@@ -40,12 +38,12 @@ func TestApplicationHeap(t *testing.T) {
 	}
 }
 
-// TestEmbeddedMemoryIsBounded: an embedded member counts what it holds. Without a quota, only that stops its writes.
+// TestEmbeddedMemoryIsBounded: an embedded member counts what it holds. Its store may exceed its memory.
 func TestEmbeddedMemoryIsBounded(t *testing.T) { simulate(t, testEmbeddedMemoryIsBounded) }
 
 func testEmbeddedMemoryIsBounded(t *testing.T) {
 	const limit, valueBytes = 8 << 20, 64 << 10
-	s := start(t, func(c *Config) { c.OpenStore, c.MemoryBytes, c.QuotaBackendBytes = nil, limit, -1 })
+	s := start(t, func(c *Config) { c.MemoryBytes = limit })
 	c := caller{t, s.conn}
 	watch, _ := c.watch("a", "")
 	for what, add := range map[string]func(){
@@ -67,20 +65,9 @@ func testEmbeddedMemoryIsBounded(t *testing.T) {
 		_, err := pb.NewKVClient(s.conn).Put(t.Context(), r)
 		return err
 	}
-	var err error
-	for i := 0; i < limit/valueBytes && err == nil; i++ {
-		err = put(i)
-	}
-	if status.Code(err) != codes.ResourceExhausted || s.Store.Size() < limit/3*2 {
-		t.Fatalf("with a store of %d bytes: %v", s.Store.Size(), err)
-	}
-	all := &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}
-	r, err := pb.NewKVClient(s.conn).DeleteRange(t.Context(), all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.mustCall("Compact", fmt.Sprintf("revision:%d physical:true", r.Header.Revision))
-	if err := put(0); err != nil {
-		t.Errorf("after a compaction: %v", err)
+	for i := range limit/valueBytes + 1 {
+		if err := put(i); err != nil {
+			t.Fatalf("with a store of %d bytes: %v", s.Store.Size(), err)
+		}
 	}
 }

@@ -146,7 +146,7 @@ func websocketDialer(t testing.TB) *websocket.Dialer {
 	return &websocket.Dialer{NetDialContext: dialer(t)}
 }
 
-// TestSimulatedEnv: a server on a simulated environment keeps everything there, in the store that -store selects.
+// TestSimulatedEnv: a server on a simulated environment keeps everything there.
 func TestSimulatedEnv(t *testing.T) { simulate(t, testSimulatedEnv) }
 
 func testSimulatedEnv(t *testing.T) {
@@ -171,8 +171,8 @@ func testSimulatedEnv(t *testing.T) {
 	if err != nil || !slices.Contains(names, "identity") || !slices.Contains(names, "timeline") {
 		t.Errorf("the data directory has %q: %v", names, err)
 	}
-	if _, err := c.Env.FS.Open(filepath.Join(c.Dir, "store", "current")); (err == nil) != (*storeFlag == "disk") {
-		t.Errorf("the store's files with -store=%s: %v", *storeFlag, err)
+	if _, err := c.Env.FS.Open(filepath.Join(c.Dir, "store", "current")); err != nil {
+		t.Errorf("the store's files: %v", err)
 	}
 	if _, err := os.Stat(c.Dir); err == nil {
 		t.Errorf("the server has created the real directory %s", c.Dir)

@@ -232,54 +232,40 @@ func TestEveryLongScanTakesASlot(t *testing.T) {
 		{"Range", `key:"/q/00001"`}, {"Range", few}, {"Range", few + oldest}, {"Put", `key:"a"`},
 		{"Range", few + ` limit:1`},
 	}
-	simulateEach(t, map[string]func(*Config){"disk": diskStore, "memory": keysInMemory},
-		func(t *testing.T, store func(*Config)) {
-			s := start(t, store)
-			putKeys(t, s, "/q/", 2000, 1)
-			putKeys(t, s, "/large/", 100, 10_000)
-			c := caller{t, s.conn}
-			for _, call := range long {
-				release := takeAllSlots(t, s)
-				result := c.callAsync(call[0], call[1])
-				for _, other := range short {
-					c.mustCall(other[0], other[1])
-				}
-				time.Sleep(100 * time.Millisecond)
-				if len(result) > 0 {
-					t.Errorf("%s has taken no slot", call)
-				}
-				release()
-				expectText(t, <-result, "header:")
-			}
-			s.expectNothingHeld(t)
-		})
-}
-
-// TestScansOfDeletedKeysAndOfWritesAreCounted: neither returns any key.
-func TestScansOfDeletedKeysAndOfWritesAreCounted(t *testing.T) {
-	const all = `key:"/q/" range_end:"/q0"`
-	simulateEach(t, map[string]func(*Config){"disk": diskStore, "memory": keysInMemory},
-		func(t *testing.T, store func(*Config)) {
-			s := start(t, store)
-			putKeys(t, s, "/q/", 2000, 1)
-			c, client := caller{t, s.conn}, s.Clients.Find(admit.ClientName{Address: "127.0.0.1"})
-			c.mustCall("Txn", `compare:{`+all+` result:GREATER version:0} success:{request_put:{key:"a"}}`)
-			if got := client.KeysPerWrite.Load(); got < 2000 {
-				t.Errorf("a compare has scanned %d keys", got)
-			}
-			if s.Config.OnDisk {
-				return // its reader skips deleted keys
-			}
-			c.mustCall("DeleteRange", all)
+	simulate(t, func(t *testing.T) {
+		s := start(t, nil)
+		putKeys(t, s, "/q/", 2000, 1)
+		putKeys(t, s, "/large/", 100, 10_000)
+		c := caller{t, s.conn}
+		for _, call := range long {
 			release := takeAllSlots(t, s)
-			result := c.callAsync("Range", all)
+			result := c.callAsync(call[0], call[1])
+			for _, other := range short {
+				c.mustCall(other[0], other[1])
+			}
 			time.Sleep(100 * time.Millisecond)
 			if len(result) > 0 {
-				t.Error("a list of deleted keys has taken no slot")
+				t.Errorf("%s has taken no slot", call)
 			}
 			release()
 			expectText(t, <-result, "header:")
-		})
+		}
+		s.expectNothingHeld(t)
+	})
+}
+
+// TestScansOfWritesAreCounted: a compare returns no key.
+func TestScansOfWritesAreCounted(t *testing.T) {
+	const all = `key:"/q/" range_end:"/q0"`
+	simulate(t, func(t *testing.T) {
+		s := start(t, nil)
+		putKeys(t, s, "/q/", 2000, 1)
+		c, client := caller{t, s.conn}, s.Clients.Find(admit.ClientName{Address: "127.0.0.1"})
+		c.mustCall("Txn", `compare:{`+all+` result:GREATER version:0} success:{request_put:{key:"a"}}`)
+		if got := client.KeysPerWrite.Load(); got < 2000 {
+			t.Errorf("a compare has scanned %d keys", got)
+		}
+	})
 }
 
 // TestOversizedCallBlamesItsSender: another client holds more, but no shortage has caused the refusal.

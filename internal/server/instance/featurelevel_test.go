@@ -141,6 +141,7 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 				store, _, err := backup.Read(old.Dir, backup.Options{})
 				if err == nil {
 					_, err = backup.Restore(c.BootstrapConfig(c.Identity), store, backup.RestoreOptions{})
+					backup.CloseStore(store)
 				}
 				if err != nil {
 					t.Fatal(err)

@@ -22,7 +22,6 @@ type proxyCluster struct {
 func newProxyCluster(t *testing.T, change func(*Config)) *proxyCluster {
 	var all []*testServer
 	for _, c := range initialMembersOf(t, 3) {
-		keysInMemory(&c)
 		c.ScrubInterval = -1 // see stallWALSyncs
 		if simulationOf(t) != nil {
 			c.ElectionTimeout, c.HeartbeatInterval = time.Second, 100*time.Millisecond

@@ -28,10 +28,8 @@ func (r *run) explainLostState(n *node.Node[kv.Command, kv.Response], err error)
 		return err
 	}
 	cause := fmt.Errorf("server: this member has no keys, and has not opened the disk store in %s", unused)
-	advice := remedy.Do(remedy.FixSettings, "Start it with --store disk")
-	if standard := fspath.Join(r.MemberDir, datadir.StoreDir); unused != standard {
-		advice = remedy.Do(remedy.FixSettings, "If that is its store, rename it to %s", standard)
-	}
+	advice := remedy.Do(remedy.FixSettings, "If that is its store, rename it to %s",
+		fspath.Join(r.MemberDir, datadir.StoreDir))
 	if err == nil {
 		r.Logger.Warn("fetching the keys from another member", "cause", cause.Error(), "advice", advice.String())
 		return nil

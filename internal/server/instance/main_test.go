@@ -1,33 +1,12 @@
 package instance
 
 import (
-	"flag"
-	"fmt"
-	"os"
 	"path/filepath"
-	"testing"
 
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
-
-var storeFlag = flag.String("store", "disk", "where members keep their keys: disk or memory")
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	switch *storeFlag {
-	case "disk":
-		keepOnDisk = diskStore
-	case "memory":
-	default:
-		fmt.Fprintf(os.Stderr, "invalid -store=%s: use disk or memory\n", *storeFlag)
-		os.Exit(2)
-	}
-	m.Run()
-}
-
-// keepOnDisk is diskStore, or nil with -store=memory.
-var keepOnDisk func(*Config)
 
 // diskStore makes a member keep its keys in Pebble, on the file system of its data directory.
 func diskStore(c *Config) {
@@ -40,5 +19,11 @@ func diskStore(c *Config) {
 	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
 }
 
-// keysInMemory makes a member keep its keys in memory, regardless of -store.
-func keysInMemory(c *Config) { c.OpenStore = nil }
+// losesStore gives a member an empty store at each start. It then has no state until it applies its log again.
+func losesStore(c *Config) {
+	c.OpenStore = func() (kv.Disk, error) {
+		return disk.Open(disk.Options{
+			FS: memfs.New(), Dir: "store", CacheBytes: 1 << 20, MemtableBytes: 1 << 20, Logger: c.Logger,
+		})
+	}
+}

@@ -21,22 +21,21 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (part.Node, 
 	if err := r.loadBackupPolicy(); err != nil {
 		return nil, nil, err
 	}
-	st, sm, err := r.openStore()
+	sm, err := r.openStore()
 	if err != nil {
 		return nil, nil, err
 	}
+	st := sm.Store
 	r.Health.IsBuildingResponse = st.IsBuildingResponse
 	st.Observe(r.Metrics.ObserveApply)
-	r.Disk.NextSnapshotBytes = sm.nextSnapshotBytes
-	if r.OpenStore != nil {
-		r.Disk.MergeBytes = func() int64 { return min(st.Size(), platform.MergeBytesMax) }
-		r.Disk.FullSnapshotBytes = st.Size
-	}
+	r.Disk.NextSnapshotBytes = func() int64 { return 0 }
+	r.Disk.MergeBytes = func() int64 { return min(st.Size(), platform.MergeBytesMax) }
+	r.Disk.FullSnapshotBytes = st.Size
 	config := r.nodeConfig(st)
 	config.PeerKeys = r.peerKeySettings(st)
 	config.Resume, config.Health, config.DefersReplay = r.resume, r.Health, true
 	config.SetsArchive = r.BackupPolicy.MayInherit()
-	n, err := node.OpenLocked(ctx, config, locked, r.describe(st, sm))
+	n, err := node.OpenLocked(ctx, config, locked, r.describe(sm))
 	err = r.explainLostState(n, err)
 	if err != nil {
 		return nil, nil, errors.Join(err, sm.Close())
@@ -116,7 +115,7 @@ func (r *run) pendingBytes() int {
 // storedNode is a node whose Close also closes its store.
 type storedNode struct {
 	*node.Node[kv.Command, kv.Response]
-	sm     storeMachine
+	sm     diagnosedStore
 	repair *storeRepair
 }
 

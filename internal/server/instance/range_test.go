@@ -20,7 +20,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/server/call/grpcmem"
-	"github.com/balsa-raft/balsa/internal/server/member/writes"
 	"github.com/balsa-raft/balsa/internal/server/rpc"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -187,36 +186,6 @@ func testResponsesAreRejectedEarly(t *testing.T) {
 		if err := call(); err != nil {
 			t.Errorf("%s, with enough memory: %v", name, err)
 		}
-	}
-	s.expectNothingHeld(t)
-}
-
-// TestManyDeletesAreRejectedEarly: a command that deletes more keys than there is memory for never gets into the log,
-// where it would crash every member.
-func TestManyDeletesAreRejectedEarly(t *testing.T) { simulate(t, testManyDeletesAreRejectedEarly) }
-
-func testManyDeletesAreRejectedEarly(t *testing.T) {
-	s := start(t, keysInMemory) // a store on disk deletes any number of keys
-	fill(t, s, writes.ManyKeys+1, 1)
-	client, ctx := pb.NewKVClient(s.conn), t.Context()
-	all := &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
-	inTxn := &pb.TxnRequest{Success: []*pb.RequestOp{
-		{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: all}}}}
-	s.Budget.Force(nil, 1<<50)
-	if _, err := client.DeleteRange(ctx, all); status.Code(err) != codes.ResourceExhausted ||
-		!strings.Contains(err.Error(), "delete 10001 keys") {
-		t.Errorf("a delete: %v", err)
-	}
-	if _, err := client.Txn(ctx, inTxn); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("a transaction: %v", err)
-	}
-	if _, err := client.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("no such")}); err != nil {
-		t.Errorf("a delete of one key: %v", err)
-	}
-	s.Budget.Give(nil, 1<<50)
-	if got, err := client.Txn(ctx, inTxn); err != nil ||
-		got.Responses[0].GetResponseDeleteRange().Deleted != writes.ManyKeys+1 {
-		t.Errorf("with enough memory: %v, %v", got, err)
 	}
 	s.expectNothingHeld(t)
 }

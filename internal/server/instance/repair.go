@@ -23,7 +23,7 @@ import (
 
 // storeRepair is shared by a server and its node.
 type storeRepair struct {
-	disk    kv.RepairableDisk     // nil if the keys are in memory
+	disk    kv.RepairableDisk     // nil until the store is open
 	stopped atomic.Pointer[error] // why the server has closed the node
 }
 
@@ -43,12 +43,10 @@ func (r *storeRepair) foundSinceOpen() bool {
 // Status adds the corruption of the store to that of the node's own files.
 func (n storedNode) Status() node.Status {
 	st := n.Node.Status()
-	if n.repair.disk != nil {
-		count, err := n.repair.disk.Corruption()
-		if st.Corruptions += count; err != nil {
-			st.Repair = strings.TrimPrefix(err.Error(), "disk: ")
-			st.IsCatchingUp = false // or the corruption would not be reported
-		}
+	count, err := n.repair.disk.Corruption()
+	if st.Corruptions += count; err != nil {
+		st.Repair = strings.TrimPrefix(err.Error(), "disk: ")
+		st.IsCatchingUp = false // or the corruption would not be reported
 	}
 	return st
 }
@@ -72,9 +70,6 @@ func (n storedNode) Err() error {
 // startRepair starts the loops that find and repair corruption of the store.
 func (s *Server) startRepair(ctx context.Context) {
 	disk := s.run.repair.disk
-	if disk == nil {
-		return
-	}
 	s.start(func() { s.stopWhenCorrupt(ctx, disk) })
 	s.start(func() { s.rebuildStore(ctx, disk) })
 	s.start(func() {
@@ -208,9 +203,6 @@ func (s *Server) repairServiceDesc() *grpc.ServiceDesc {
 		return wrapperspb.Bool(intact && condition.LogContinues(first.Value, uint64(st.AppliedIndex))), nil
 	}
 	readCorrupt := func(_ context.Context, request *wrapperspb.BytesValue) (*wrapperspb.BytesValue, error) {
-		if s.run.repair.disk == nil {
-			return nil, errors.New("its store is not on disk")
-		}
 		response, err := s.run.repair.disk.ReadCorrupt(request.Value)
 		return wrapperspb.Bytes(response), err
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // joinReplica adds a learner through s, and starts it as a replica.
@@ -70,9 +69,6 @@ func testReplicaRestartsWhileCutOff(t *testing.T) {
 	config := voter.add(t, true)
 	config.Replica = true
 	s := open(t, config)
-	if _, isOnDisk := s.Store.(*kv.Store).OnDisk(); !isOnDisk {
-		t.Skip("a store in memory starts with its last snapshot")
-	}
 	eventually(t, "the replica's label", func() bool { return s.listsReplica(config.ID) })
 	caller{t, s.conn}.mustCall("Put", `key: "k" value: "served"`)
 	voter.Close()

@@ -67,9 +67,7 @@ func testConfig(t testing.TB) Config {
 				&slog.HandlerOptions{Level: slog.LevelWarn})),
 		},
 	}
-	if keepOnDisk != nil {
-		keepOnDisk(&c)
-	}
+	diskStore(&c)
 	return c
 }
 

@@ -42,7 +42,7 @@ func testSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	want, _ := s.Store.HashKV(0)
-	_, read, err := backup.Read(path, backup.Options{})
+	read, err := readInfo(path)
 	if err != nil || read.Hash != want.Hash || !read.Verified || read.Revision != saved.Revision ||
 		read.Versions != 3 || saved.Versions != 3 || done != saved.Bytes {
 		t.Errorf("saved %+v, read %+v, %v, want hash %d", saved, read, err, want.Hash)
@@ -117,7 +117,7 @@ func testSnapshotIsPinned(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(path, file, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if _, got, err := backup.Read(path, backup.Options{}); err != nil || got.Hash != want.Hash || !got.Verified {
+	if got, err := readInfo(path); err != nil || got.Hash != want.Hash || !got.Verified {
 		t.Errorf("read %+v, %v, want hash %d", got, err, want.Hash)
 	}
 }
@@ -152,4 +152,12 @@ func testSnapshotAfterACrash(t *testing.T) {
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the temporary file still exists: %v", err)
 	}
+}
+
+func readInfo(path string) (backup.Info, error) {
+	store, info, err := backup.Read(path, backup.Options{})
+	if err == nil {
+		backup.CloseStore(store)
+	}
+	return info, err
 }

@@ -10,14 +10,11 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// StoreDir is the subdirectory of the data directory that holds the disk store.
+// StoreDir is the subdirectory of the data directory that holds the store.
 const StoreDir = datadir.StoreDir
 
-// configureStore applies --store. It returns how much of the Go heap Pebble's cache and memtables may take.
+// configureStore sizes the store. It returns how much of the Go heap Pebble's cache and memtables may take.
 func (c *Server) configureStore() (heapBytes int64) {
-	if !c.OnDisk {
-		return 0
-	}
 	memory := c.MemoryBytes
 	if c.storeCache == 0 {
 		c.storeCache = defaultStoreCache(memory)
@@ -40,7 +37,7 @@ func (c *Server) OpenStoreAt(dir string) (kv.Disk, error) {
 	})
 }
 
-// UseDiskStore configures a server for the disk store. cache and memtable are the sizes in bytes of the cache and of
+// UseDiskStore sets Deps.OpenStore. cache and memtable are the sizes in bytes of the cache and of
 // each memtable.
 func UseDiskStore(s *settings.Settings, deps *settings.Deps, cache, memtable int64) {
 	s.OnDisk = true
@@ -67,3 +64,12 @@ const (
 	memtableMax = 32 << 20
 	memtableMin = 1 << 20
 )
+
+// noteStore is all that --store does.
+func (c *Server) noteStore(word string) {
+	if word == "memory" {
+		c.notes = append(c.notes, "--store memory has no effect: the keys are kept on disk, and the first start "+
+			"converts a data directory of the memory store. Remove the setting. Unless --quota-backend-bytes is set, "+
+			"only the disk limits the store once all members are upgraded")
+	}
+}

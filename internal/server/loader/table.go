@@ -58,8 +58,8 @@ var groups = []group{
 			func(c *Server) *string { return &c.WALDir }),
 		boolSetting("placeholder-db", "keep a file without data at member/snap/db, for k0s; a job that copies it as a "+
 			"backup then succeeds", func(c *Server) *bool { return &c.PlaceholderDB }).onOverride(harmless),
-		choiceSetting("store", "disk", "storage engine for the keys: disk or memory", []string{"disk", "memory"},
-			func(c *Server, word string) { c.OnDisk = word == "disk" }).onOverride(harmless),
+		choiceSetting("store", "disk", "deprecated, and without effect: the keys are always on disk",
+			[]string{"disk", "memory"}, (*Server).noteStore).onOverride(harmless),
 		boolSetting("unsafe-no-fsync", "disable fsync, for tests only: a crash of the host loses acknowledged writes",
 			func(c *Server) *bool { return &c.UnsafeNoFsync }).overridableIf(override.turnsOff),
 	}},
@@ -156,11 +156,10 @@ var groups = []group{
 			"memory limit: a size, or a percentage of the cgroup's or host's memory; near the limit, "+
 				"requests are rejected", kindSizeOrPercent, nil, applyMemory).onOverride(harmless),
 		newSetting("store-cache-bytes", "0",
-			"cache size of the disk store; 0: the larger of --memory/8, up to 256 MiB, and --memory/32, up to 4 GiB",
+			"cache size of the store; 0: the larger of --memory/8, up to 256 MiB, and --memory/32, up to 4 GiB",
 			kindBytes, nil, applyStoreCache).onOverride(harmless),
 		newSetting("quota-backend-bytes", "0",
-			"maximum size of the store; 0: limited by the disk, or with the memory store "+
-				"2/3 of the memory limit; negative: no limit", kindBytes, nil, applyQuota).onOverride(harmless),
+			"maximum size of the store; 0 or negative: limited only by the disk", kindBytes, nil, applyQuota).onOverride(harmless),
 		limitSetting("max-txn-ops", settings.DefaultMaxTxnOps, "maximum number of operations in a transaction", 1<<20,
 			func(c *Server) *int { return &c.MaxTxnOps }).onOverride(harmless),
 		newSetting("max-request-bytes", fmt.Sprint(settings.DefaultMaxRequestBytes),

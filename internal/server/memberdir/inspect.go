@@ -7,7 +7,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
-	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/vfs"
@@ -56,10 +55,6 @@ func (p Place) InspectFor(c *settings.Settings) (datadir.State, error) {
 
 func (p Place) checkStrayData(c *settings.Settings, kind datadir.Kind) error {
 	dir := c.Dir
-	if kind == datadir.Etcd && !c.OnDisk {
-		return condition.Invalidf("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
-			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", shell.Path(dir))
-	}
 	if kind != datadir.Empty || c.Joins() {
 		return nil
 	}

@@ -139,7 +139,6 @@ func (d *Dir) build(ctx context.Context, p *recovery.Plan, member recovery.ID, s
 	}
 	options := restore.Options{
 		History:   detach.History{Raise: p.Revision - p.KeptRevision(), KeepLeases: !p.EndsLeases()},
-		Memory:    true, // the server may start with either store
 		Verifying: func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },
 	}
 	//mutant:true recovery-ignores-the-archive

@@ -198,7 +198,7 @@ func (d *Dir) fromCheckpoint() (*Salvaged, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
-	f, err := node.LoadDataDir(node.Config{Dir: d.path, FS: readOnly}, storemachine.OnDisk(s))
+	f, err := node.LoadDataDir(node.Config{Dir: d.path, FS: readOnly}, storemachine.New(s))
 	if err != nil {
 		s.Close()
 		return nil, unusable(err)

@@ -30,7 +30,7 @@ type tempDir struct {
 }
 
 const (
-	// memoryBytesMax is the maximum size of a store that is read into memory, where it takes about twice as much.
+	// memoryBytesMax is the maximum size of a store whose files are kept in memory, where they take up to twice that.
 	memoryBytesMax = 256 << 20
 	// tempCacheBytes is the cache size of each temporary store, whose data is read only a few times.
 	tempCacheBytes = 64 << 20
@@ -59,12 +59,12 @@ func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
 	share, fitsMemory := platform.MemoryBytes()/memoryShare, source == "" && bytes <= memoryBytesMax
 	if fitsMemory && bytes <= share {
-		return nil, nil
+		return disk.OpenInMemory()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.make(); err != nil && fitsMemory {
-		return nil, nil
+		return disk.OpenInMemory()
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: set TMPDIR to a writable directory, or mount one at /tmp", err)
 	}

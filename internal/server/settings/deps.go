@@ -34,7 +34,7 @@ type Deps struct {
 	JoinLogin    *dial.Login                           // for JoinEndpoints, and for the replacement of a lost peer key
 	Seek         func(ctx context.Context) []string    // see balsa.Config.Seek
 
-	OpenStore func() (kv.Disk, error) // the server closes the store; if nil, the keys are in memory
+	OpenStore func() (kv.Disk, error) // required; the server closes the store
 	Archive   *node.Archive
 	// BackupFlags are those from which package loader has made Archive. They are zero for any other server.
 	BackupFlags backuppolicy.Flags

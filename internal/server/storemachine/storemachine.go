@@ -11,32 +11,21 @@ import (
 // Machine is the store as package node takes it.
 type Machine = node.StateMachine[kv.Command, kv.Response]
 
-// Store is a *kv.Store, or a wrapper of one.
+// Store is a kv.DurableStore, or a wrapper of one.
 type Store interface {
 	balsa.StateMachine[kv.Command, kv.Response]
+	balsa.OnDemandSnapshotter
+	balsa.RestorerAt
 	Revision() (current, compacted int64)
 }
 
-// DurableStore is a kv.DurableStore, or a wrapper of one.
-type DurableStore interface {
-	Store
-	balsa.OnDemandSnapshotter
-	balsa.RestorerAt
-}
-
-// InMemory describes a store that has no disk. A kv.DurableStore needs OnDisk.
-func InMemory(s Store) Machine {
+// New describes a store, which resumes from its disk.
+func New(s Store) Machine {
 	m := node.NewStateMachine(s)
 	m.Revision = func() int64 {
 		current, _ := s.Revision()
 		return current
 	}
-	return m
-}
-
-// OnDisk describes a store that resumes from its disk.
-func OnDisk(s DurableStore) Machine {
-	m := InMemory(s)
 	m.Features.Durable, m.Features.KeepsAlone, m.Features.RestoreAt = s, s.KeepsAlone, s.RestoreAt
 	return m
 }

@@ -68,6 +68,7 @@ func (d *drill) salvage(path string) contents {
 		}
 	}
 	if store, _, err := backup.Read(path, backup.Options{}); err == nil {
+		defer backup.CloseStore(store)
 		return d.contentsOfStore(store)
 	}
 	return contents{}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
@@ -44,7 +45,7 @@ func runMember(t *testing.T, dir string, state *kv.Store) {
 		if _, err := backup.Restore(config, state, backup.RestoreOptions{KeepRevisions: true}); err != nil {
 			t.Fatal(err)
 		}
-		n, err := node.Open(t.Context(), config, storemachine.InMemory(kv.New()))
+		n, err := node.Open(t.Context(), config, storemachine.New(teststore.NewDurable(t)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,7 +47,7 @@ func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.
 		return nil, err
 	}
 	target := node.ArchiveTarget{History: u.history, Revision: u.revision, Time: u.at}
-	replayed, err := node.ReplayArchive(ctx, archive, target, storemachine.OnDisk(store), nil)
+	replayed, err := node.ReplayArchive(ctx, archive, target, storemachine.New(store), nil)
 	if err == nil {
 		b.origin, err = archive.Objects().WriterOf(ctx, replayed.History)
 	}

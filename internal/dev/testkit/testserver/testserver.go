@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
@@ -20,9 +21,13 @@ type Config struct {
 	settings.Deps
 }
 
-// Open runs the member in its data directory, which is flat if it is new. Without OpenStore, its keys are in memory.
+// Open runs the member in its data directory, which is flat if it is new. Without OpenStore, the store is in
+// its usual place, and has small caches.
 func Open(ctx context.Context, c Config) (*instance.Server, error) {
-	c.OnDisk = c.OpenStore != nil
+	c.OnDisk = true
+	if c.OpenStore == nil {
+		loader.UseDiskStore(&c.Settings, &c.Deps, 1<<20, 1<<20)
+	}
 	if err := c.ValidateFor(c.Identity); err != nil {
 		return nil, err
 	}

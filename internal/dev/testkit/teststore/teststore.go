@@ -17,12 +17,18 @@ const cacheBytes = 16 << 20
 // works only while it is called, so it needs no clock. In a testing/synctest bubble, pass the bubble's t.
 func New(t testing.TB) *kv.Store {
 	t.Helper()
+	return NewDurable(t).Store
+}
+
+// NewDurable is New for a node that resumes from the store.
+func NewDurable(t testing.TB) kv.DurableStore {
+	t.Helper()
 	s, err := kv.Open(NewDisk(t), cacheBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() }) // a test may have closed the store, or made it fail
-	return s.Store
+	return s
 }
 
 // NewDisk returns an empty disk, for kv.Open or a kv.Loader. The caller closes it, or the store on it.

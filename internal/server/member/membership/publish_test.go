@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
@@ -81,11 +82,12 @@ func TestPublishRetries(t *testing.T) {
 		Settings: &settings.Settings{Name: "default"}, ClientURLs: []string{"http://localhost:2379"},
 		ID: 1,
 	}
-	st := kv.New()
+	durable := teststore.NewDurable(t)
+	st := durable.Store
 	inner, err := node.Open(t.Context(), node.Config{
 		Dir: t.TempDir(), ID: 1, Members: []node.Member{{ID: 1, Address: "localhost:2380"}}, Listen: "127.0.0.1:0",
 		HeartbeatInterval: 10 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond, Logger: config.Logger,
-	}, storemachine.InMemory(st))
+	}, storemachine.New(durable))
 	if err != nil {
 		t.Fatal(err)
 	}

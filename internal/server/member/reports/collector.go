@@ -77,9 +77,6 @@ func (s *state) isRemoved(id balsa.NodeID) bool {
 func (s *state) isLeader() bool { return s.node.Leader == s.node.ID }
 
 func (s *state) scrubbed() (bytes, seconds float64) {
-	if s.StoreDisk == nil {
-		return 0, 0
-	}
 	n, at := s.StoreDisk.ScrubStatus()
 	return float64(n), float64(at.UnixMilli()) / 1000
 }

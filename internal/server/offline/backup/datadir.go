@@ -11,12 +11,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/appdata"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // readBalsaDir reads the data directory of a stopped Balsa server: its newest snapshot, and the log after it. If that
-// snapshot does not contain the keys, they are read from the server's on-disk store.
+// snapshot does not contain the keys, they are read from the server's store.
 func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 	path, err := memberDir(path)
 	if err != nil {
@@ -71,16 +72,16 @@ var errPlaceholder = errors.New("it is Balsa's placeholder for etcd's db, and ha
 
 // loadDataDir reads a data directory into a store that starts with the contents of source.
 func loadDataDir(path, source string, o Options) (*kv.Store, node.DataDirInfo, error) {
-	store, machine, err := o.OpenDisk.store(source, dirBytes(filepath.Join(path, datadir.SnapshotsDir)))
+	store, err := o.OpenDisk.store(source, dirBytes(filepath.Join(path, datadir.SnapshotsDir)))
 	if err != nil {
 		return nil, node.DataDirInfo{}, err
 	}
 	config := node.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
-	dir, err := node.LoadDataDir(config, machine)
+	dir, err := node.LoadDataDir(config, storemachine.New(store))
 	if err != nil {
-		CloseStore(store)
+		CloseStore(store.Store)
 	}
-	return store, dir, err
+	return store.Store, dir, err
 }
 
 // dirBytes returns the total size of the files in a directory. It ignores errors.

@@ -17,8 +17,7 @@ type Options struct {
 	// WAL is etcd's --wal-dir, if its WAL is not in the data directory.
 	WAL string
 	// OpenDisk, if set, allows reading a source that does not fit in memory, or the data directory of a Balsa server
-	// whose keys are only in its on-disk store. Read may then return an on-disk store, which the caller must close: see
-	// kv.Store.OnDisk.
+	// whose keys are only in its store.
 	OpenDisk OpenDisk
 	// SkipHash leaves Info.Hash and Info.Versions zero, which saves two scans of the store.
 	SkipHash bool
@@ -44,7 +43,7 @@ func (o *Options) progress(done, total int64) {
 
 // Read loads a source: a snapshot saved by etcdctl or balsa, an etcd db file, or the data directory of a stopped etcd
 // or Balsa server. It does not modify the source. It rejects the data of an application that embeds Balsa.
-// Its errors say what to do.
+// Its errors say what to do. The caller closes the store.
 func Read(path string, o Options) (*kv.Store, Info, error) {
 	store, info, err := read(path, o)
 	if err != nil {

@@ -64,22 +64,22 @@ func Restore(config node.Config, store *kv.Store, o RestoreOptions) (Info, error
 
 // verify loads a snapshot, and compares it with the store that wrote it.
 func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.Summary, want Info) error {
-	copied, _, err := o.OpenDisk.store("", size)
+	copied, err := o.OpenDisk.store("", size)
 	if err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
-	defer CloseStore(copied)
+	defer CloseStore(copied.Store)
 	if err := copied.Restore(snapshot); err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
 	got := Info{Kind: want.Kind}
-	if err := got.describe(copied); err != nil {
+	if err := got.describe(copied.Store); err != nil {
 		return err
 	}
 	if got != want {
 		return fmt.Errorf("backup: verification failed: wrote %+v instead of %+v", got, want)
 	}
-	return summary.Compare(copied)
+	return summary.Compare(copied.Store)
 }
 
 // progress is an io.Writer that counts bytes, and reports the count every progressBytes.

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
@@ -105,7 +106,7 @@ func TestRestoreVerifies(t *testing.T) {
 		t.Error("Restore succeeded although nothing was written")
 	}
 	fs.SetHook(nil)
-	if _, err := node.Open(t.Context(), config, storemachine.InMemory(kv.New())); err == nil ||
+	if _, err := node.Open(t.Context(), config, storemachine.New(teststore.NewDurable(t))); err == nil ||
 		!strings.Contains(err.Error(), "partially restored") {
 		t.Errorf("a member starts from the directory: %v", err)
 	}
@@ -185,7 +186,7 @@ func TestReadRejects(t *testing.T) {
 	}
 	config := solo(filepath.Join(dir, "data"))
 	config.Listen, config.Members[0].Address = "127.0.0.1:0", "127.0.0.1:70001"
-	n, err := node.Open(t.Context(), config, storemachine.InMemory(kv.New()))
+	n, err := node.Open(t.Context(), config, storemachine.New(teststore.NewDurable(t)))
 	if err != nil {
 		t.Fatal(err)
 	}

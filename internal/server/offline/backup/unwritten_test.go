@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -27,7 +28,7 @@ func dirAfter(t *testing.T, members int, commands ...kv.Command) string {
 			Dir: datadir.Nested(dir), FS: nosyncfs.OS(), ID: 1, Network: memnet.New().Host("a"),
 			Members: []node.Member{{ID: 1, Address: "a:1"}, {ID: 2, Address: "b:1"}}[:members],
 			Logger:  slog.New(slog.DiscardHandler),
-		}, storemachine.InMemory(kv.New()))
+		}, storemachine.New(teststore.NewDurable(t)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -37,7 +37,6 @@ func NewTarget(env offline.Env, s settings.Settings, hasData bool, o restore.Opt
 	if err != nil {
 		return Target{}, err
 	}
-	o.Memory = !s.OnDisk
 	o.PlaceholderDB, o.WALDir = s.PlaceholderDB, unusedWALDir(env, o.WALDir)
 	return Target{Config: config, Options: o}, nil
 }

@@ -50,7 +50,7 @@ func (w *workspace) replay(a *node.Archive, t node.ArchiveTarget) (kv.DurableSto
 	if err != nil {
 		return store, node.ReplayResult{}, err
 	}
-	from, err := node.ReplayArchive(w.ctx, a, t, storemachine.OnDisk(store), nil)
+	from, err := node.ReplayArchive(w.ctx, a, t, storemachine.New(store), nil)
 	if err != nil {
 		return kv.DurableStore{}, from, errors.Join(err, store.Close())
 	}

@@ -1,7 +1,7 @@
 // Package restore creates a server's data directory from a snapshot file, another data directory, a backup archive or
 // the survivor of a recovery.
 //
-// It builds the disk store once, in a subdirectory that keeps any server from starting:
+// It builds the store once, in a subdirectory that keeps any server from starting:
 //
 //  1. The source is loaded into the store. The store is told that a new history is due, and is closed.
 //  2. The store is reopened and compared with what was loaded. All of it is read back as a snapshot, which verifies
@@ -9,8 +9,6 @@
 //  3. The origin is recorded, all files are synced, and datadir.Install moves them into place.
 //
 // Nothing in the subdirectory has to be durable before step 3: after a crash it is deleted, whatever it contains.
-//
-// A small snapshot file needs no disk store. It is loaded into memory, and written as the same snapshot.
 package restore
 
 import (
@@ -44,9 +42,6 @@ type Options struct {
 	WithoutUsers bool
 	// UsersFrom is for FromArchive.
 	UsersFrom UsersFrom
-	// Memory is for a server that cannot use the disk store as the only copy, such as one with --store memory. The
-	// directory gets a full snapshot instead.
-	Memory bool
 	// Check, if set, sees the state of the source cluster, with its members. An error fails the restore.
 	Check func(*kv.Store) error
 	// Verifying, if set, reports how many bytes have been read back, and an estimate of the total.
@@ -62,7 +57,7 @@ type Options struct {
 	// Staged means that config.Dir is the caller's own temporary directory, which the caller installs.
 	Staged bool
 
-	soleCopy bool // ignore portableBytesMax, for tests
+	soleCopy bool // ignore fullSnapshotBytesMax, for tests
 }
 
 // Result describes a restored data directory.
@@ -75,12 +70,11 @@ type Result struct {
 	NewestUsersErr error
 }
 
-// portableBytesMax is the size up to which the directory gets a full snapshot even without Options.Memory. That takes
-// little time, and a server can then start with either --store.
-const portableBytesMax = 32 << 20
+// fullSnapshotBytesMax is the size up to which the directory gets a full snapshot instead of the store. That takes
+// little time, and the member then has a second copy, from which it can repair its store.
+const fullSnapshotBytesMax = 32 << 20
 
-// A source loads a state into a store that it opens with w. After an error it leaves nothing open. It may return a
-// small state in memory instead.
+// A source loads a state into a store that it opens with w. After an error it leaves nothing open.
 type source func(w *workspace) (*kv.Store, error)
 
 // job is a restore in progress.
@@ -152,21 +146,14 @@ func (j *job) identify(fsys vfs.FS) (err error) {
 	return errors.Join(err, j.origin.Write(fsys, j.dir, r.Cluster))
 }
 
-// fill builds the store, and reopens it if it is on disk.
+// fill builds the store, and reopens it.
 func (j *job) fill(load source) error {
 	store, err := load(&j.workspace)
 	if err != nil {
 		return err
 	}
 	want, err := j.detach(store)
-	loaded, isOnDisk := store.OnDisk()
-	if !isOnDisk {
-		if err == nil {
-			j.store, j.result.Content = store, want.Content
-		}
-		return err
-	}
-	err = errors.Join(err, loaded.Close(), osfile.RemoveAll(j.path(scratchDir)))
+	err = errors.Join(err, closeStore(store), osfile.RemoveAll(j.path(scratchDir)))
 	if err != nil {
 		return err
 	}
@@ -178,7 +165,7 @@ func (j *job) fill(load source) error {
 		return errors.Join(err, reopened.Close())
 	}
 	j.store, j.result.Content = reopened.Store, want.Content
-	j.soleCopy = !j.Memory && (j.Options.soleCopy || reopened.Size() > portableBytesMax)
+	j.soleCopy = j.Options.soleCopy || reopened.Size() > fullSnapshotBytesMax
 	return nil
 }
 

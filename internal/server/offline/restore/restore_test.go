@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
@@ -64,10 +65,10 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 	for h, want := range map[detach.History][2]bool{
 		{}: {true, true}, {Raise: 5}: {true, true}, {KeepLeases: true}: {true, false}, {IsExactCopy: true}: {},
 	} {
-		config, store := member(t, 1), kv.New()
+		config, store := member(t, 1), teststore.NewDurable(t)
 		_, err := run(t.Context(), config, Options{History: h}, applying(grant))
 		check(t, err)
-		_, err = node.LoadDataDir(config, storemachine.InMemory(store))
+		_, err = node.LoadDataDir(config, storemachine.New(store))
 		check(t, err)
 		if got := [2]bool{store.History().IsDue(), store.IsEnding(1)}; got != want {
 			t.Errorf("%+v: a new history is due, and the lease has ended: %v, want %v", h, got, want)
@@ -79,8 +80,8 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 	}
 }
 
-// The cluster ID is a hash of the whole state, so this compares the state with that of a restore through memory.
-func TestSameStateAsInMemory(t *testing.T) {
+// The cluster ID is a hash of the whole state, so this compares the state with that of backup.Restore.
+func TestSameStateAsBackupRestore(t *testing.T) {
 	t.Parallel()
 	packed, err := os.ReadFile("../backup/testdata/3.7.3-folder.tar.gz")
 	check(t, err)
@@ -90,19 +91,19 @@ func TestSameStateAsInMemory(t *testing.T) {
 	_, err = FromSnapshot(t.Context(), inStore, Snapshot{Path: etcd}, Options{History: exact, soleCopy: true})
 	check(t, err)
 	seen := map[uint64]bool{}
-	for _, o := range []Options{{soleCopy: true}, {History: exact}, {History: raised, Memory: true, soleCopy: true}} {
+	for _, o := range []Options{{soleCopy: true}, {History: exact}, {History: raised}} {
 		store, _, err := backup.Read(etcd, backup.Options{})
 		check(t, err)
 		first := member(t, 1)
 		_, err = backup.Restore(first, store, backup.RestoreOptions{Raise: o.Raise, KeepRevisions: o.IsExactCopy})
-		check(t, err)
+		check(t, err, closeStore(store))
 		want, _, _ := balsa.DataDirOwner(first.Dir)
 		for _, path := range []string{etcd, inStore.Dir} {
 			second := member(t, 2)
 			got, err := FromSnapshot(t.Context(), second, Snapshot{Path: path}, o)
 			check(t, err)
 			f, err := node.InspectDataDir(second)
-			if err != nil || got.Cluster != want || seen[want] || f.StateElsewhere != (o.soleCopy && !o.Memory) {
+			if err != nil || got.Cluster != want || seen[want] || f.StateElsewhere != o.soleCopy {
 				t.Errorf("%+v: got %+v, %v, %v; want cluster %x", o, got, f, err, want)
 			}
 		}
@@ -110,7 +111,7 @@ func TestSameStateAsInMemory(t *testing.T) {
 	}
 }
 
-// A small file is restored in memory. Its members must form one cluster with those that were restored on disk.
+// A small state gets a full snapshot. Its members must form one cluster with those that got only the store.
 func TestSmallFileGivesTheSameState(t *testing.T) {
 	t.Parallel()
 	packed, err := os.Open("../backup/testdata/3.7.3-snapshot.gz")
@@ -122,16 +123,9 @@ func TestSmallFileGivesTheSameState(t *testing.T) {
 	file := Snapshot{Path: filepath.Join(t.TempDir(), "saved.db")}
 	check(t, err, os.WriteFile(file.Path, saved, 0o600))
 	for _, h := range []detach.History{{}, {IsExactCopy: true}, {Raise: 5, KeepLeases: true}} {
-		wasOnDisk := false
-		o := Options{History: h, Check: func(s *kv.Store) error {
-			_, wasOnDisk = s.OnDisk()
-			return nil
-		}}
+		o := Options{History: h}
 		got, err := FromSnapshot(t.Context(), member(t, 1), file, o)
 		check(t, err)
-		if wasOnDisk {
-			t.Errorf("%+v: a disk store was built", h)
-		}
 		o.soleCopy = true
 		want, err := FromSnapshot(t.Context(), member(t, 2), file, o)
 		check(t, err)

@@ -27,24 +27,13 @@ type Snapshot struct {
 	Fallback func(cause error, temp string) (*kv.Store, error)
 
 	skipHistory bool
-	inMemory    bool
 }
 
 // FromSnapshot creates the data directory config.Dir. If it rejects the snapshot, it leaves nothing behind.
 // A *SourceError or a *TargetError says which of the two has caused a failure.
 func FromSnapshot(ctx context.Context, config node.Config, s Snapshot, o Options) (Result, error) {
 	s.skipHistory = !o.IsExactCopy
-	s.inMemory = !o.soleCopy && isSmallFile(s.Path)
 	return run(ctx, config, o, s.load)
-}
-
-// smallFileBytes is the size up to which a file is loaded into memory. That takes no more memory than the caches and
-// memtables of a disk store, which would be deleted anyway once the full snapshot is written.
-const smallFileBytes = portableBytesMax / 2
-
-func isSmallFile(path string) bool {
-	info, err := os.Stat(path) // backup.Read reports the error
-	return err == nil && info.Mode().IsRegular() && info.Size() <= smallFileBytes
 }
 
 // load is a source.
@@ -65,12 +54,8 @@ func isFileWithoutChecksum(path string) bool {
 func (s Snapshot) read(w *workspace) (*kv.Store, error) {
 	inSource := false
 	open := func(source string, _ int64) (kv.Disk, error) {
-		inSource = source != ""
-		switch {
-		case inSource:
+		if inSource = source != ""; inSource {
 			return OpenCopy(w.options(scratchDir), source)
-		case s.inMemory:
-			return nil, nil
 		}
 		return w.openDisk()
 	}

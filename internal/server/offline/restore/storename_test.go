@@ -41,10 +41,7 @@ func TestStoreWithAnotherName(t *testing.T) {
 		}
 	}
 	standard, other := filepath.Join(c.Dir, "member", "store"), filepath.Join(c.Dir, "keys")
-	expectAdvice(other, "has not opened the disk store in "+standard)
-	flat := filepath.Join(c.Dir, "store")
-	expectAdvice(flat, "has not opened the disk store in "+standard)
-	check(t, os.RemoveAll(flat), os.Rename(standard, other))
+	check(t, os.Rename(standard, other))
 	expectAdvice(standard, "rename it to "+standard)
 	second, err := FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: c.Dir}, Options{})
 	if err != nil || second.Keys == 0 || second.Keys != first.Keys {

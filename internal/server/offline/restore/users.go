@@ -101,7 +101,7 @@ func (c *usersCheck) replayUsers(history string) (_ *auth.State, err error) {
 	}
 	defer func() { err = errors.Join(err, store.Close(), osfile.RemoveAll(c.path(scratchDir))) }()
 	target := node.ArchiveTarget{History: history, Progress: c.target.Progress}
-	if _, err = node.ReplayArchive(c.ctx, c.archive, target, storemachine.OnDisk(store), nil); !isLost(err) {
+	if _, err = node.ReplayArchive(c.ctx, c.archive, target, storemachine.New(store), nil); !isLost(err) {
 		return store.Auth(), err
 	}
 	// A restore to an earlier point is the remedy for a corrupt end of the log, so that must not prevent it.

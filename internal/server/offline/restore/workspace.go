@@ -30,9 +30,8 @@ const (
 
 // workspace opens the store that a restore builds.
 type workspace struct {
-	ctx     context.Context
-	dir     string
-	inPlace bool // dir is a member's, and its store the only copy
+	ctx context.Context
+	dir string
 
 	// What the source knows about the new cluster.
 	origin      datadir.Origin
@@ -49,7 +48,7 @@ func (w *workspace) clear() error {
 func (w *workspace) options(name string) disk.Options {
 	return disk.Options{
 		Dir: w.path(name), SortDir: w.dir, CacheBytes: blockCacheBytes, MemtableBytes: memtableBytes,
-		UnsafeNoFsync: !w.inPlace, // a restore that is interrupted starts over; see syncTree
+		UnsafeNoFsync: true, // a restore that is interrupted starts over; see syncTree
 	}
 }
 
@@ -126,7 +125,7 @@ func (w *workspace) reopen() (kv.DurableStore, error) {
 	return openStore(d)
 }
 
-// closeStore closes the disk of a store, if it has one.
+// closeStore closes the disk of a store.
 func closeStore(store *kv.Store) error {
 	if durable, isOnDisk := store.OnDisk(); isOnDisk {
 		return durable.Close()

@@ -117,9 +117,6 @@ func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, erro
 }
 
 func (s *service) hasCorruptStore() bool {
-	if s.config.StoreDisk == nil {
-		return false
-	}
 	_, err := s.config.StoreDisk.Corruption()
 	return err != nil
 }

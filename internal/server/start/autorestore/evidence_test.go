@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -24,7 +24,7 @@ func TestArchiveWithABackupIsNotEmpty(t *testing.T) {
 		n, err := node.Open(t.Context(), node.Config{
 			ID: 1, Members: []node.Member{{ID: 1, Address: "a:1"}}, Dir: "data", FS: memfs.New(), Archive: a,
 			Network: memnet.New().Host("a"), Logger: slog.New(slog.DiscardHandler),
-		}, storemachine.InMemory(kv.New()))
+		}, storemachine.New(teststore.NewDurable(t)))
 		check(t, err)
 		defer n.Close()
 		time.Sleep(10 * time.Second)

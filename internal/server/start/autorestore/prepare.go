@@ -57,7 +57,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 // plan identifies the inputs of a restore, so that files that were staged from other inputs are not used.
 func (r *restorer) plan(from archive.Choice) string {
 	sum := sha256.Sum256(fmt.Appendln(nil, from.History, from.Newest.Index, r.self.ID, r.self.Cluster(),
-		!r.OnDisk, r.Version, restore.Bump(from.Newest.Revision, from.RevisionMax)))
+		r.Version, restore.Bump(from.Newest.Revision, from.RevisionMax)))
 	return fmt.Sprintf("%x", sum[:8])
 }
 
@@ -94,7 +94,7 @@ func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice)
 	config.Dir = dir
 	target := node.ArchiveTarget{History: from.History, Progress: r.Progress}
 	_, err := restore.FromArchive(ctx, config, r.Archive, target, restore.Options{
-		Memory: !r.OnDisk, Above: from.RevisionMax, Named: r.History != "", Staged: true,
+		Above: from.RevisionMax, Named: r.History != "", Staged: true,
 		Check: func(store *kv.Store) error { return r.checkUnlisted(ctx, from.History, store.Members()) },
 	})
 	if errors.Is(err, restore.ErrUsersUndecided) {

@@ -9,8 +9,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
-	"github.com/balsa-raft/balsa/internal/base/shell"
-	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Reason classifies an Error.
@@ -84,19 +82,4 @@ func useJoin() error { return remedy.Do(remedy.UseJoin, "use --join").Err() }
 func (s *starter) salvageSuccessor() error {
 	return remedy.Args{Dir: s.Dir}.Do(remedy.SalvageSuccessor,
 		`Keep {dir}, which may have the only copy of later writes: "{command}" saves them for a restore`).Err()
-}
-
-// explainStore adds advice to a startup error if the keys are on disk but --store is memory.
-func (s *starter) explainStore(err error) error {
-	if s.OnDisk {
-		return err
-	}
-	dataDir, readErr := node.InspectDataDir(node.Config{Dir: s.Dir})
-	if readErr != nil || !dataDir.StateElsewhere {
-		return err
-	}
-	return condition.Invalidf(`--store memory cannot open %s, whose keys are only in the disk store: start it `+
-		`with --store disk. Or use a new data directory: "balsa snapshot restore %[1]s --data-dir NEW --store `+
-		`memory" for a new cluster. If other members have a quorum, "balsa doctor" says how to replace this one `+
-		`instead`, shell.Path(s.Dir))
 }

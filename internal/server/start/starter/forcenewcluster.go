@@ -99,17 +99,13 @@ func checkOneGroup(c *loader.Server, dir *datadir.Locked) error {
 
 // dryRunRecovery recovers the log, the snapshot and the store.
 func dryRunRecovery(c *loader.Server, stage *stagefs.FS, dir string) error {
-	var machine host.Machine = nopStateMachine{}
-	if c.OpenStore != nil {
-		disk, err := c.OpenStore()
-		if err != nil {
-			return err
-		}
-		defer disk.Close()
-		if _, err := kv.Open(disk, 1); err != nil {
-			return err
-		}
-		machine = nopDurableStateMachine{disk: disk}
+	disk, err := c.OpenStore()
+	if err != nil {
+		return err
+	}
+	defer disk.Close()
+	if _, err := kv.Open(disk, 1); err != nil {
+		return err
 	}
 	id, err := host.ReadIdentity(stage, dir)
 	if err != nil {
@@ -131,7 +127,7 @@ func dryRunRecovery(c *loader.Server, stage *stagefs.FS, dir string) error {
 		return err
 	}
 	const group = 1 // the only group that balsa.Open creates
-	_, err = h.Join(group, config, machine)
+	_, err = h.Join(group, config, nopStateMachine{disk: disk})
 	return err
 }
 
@@ -147,11 +143,12 @@ func dryRunPreflight(c *loader.Server, ports *waiting.Ports, dir *datadir.Locked
 	return ports.Bind()
 }
 
-// nopStateMachine is the state machine of a host that is never started. It reads a snapshot only to verify its
-// checksums. The host has already verified those of a checkpoint.
-type nopStateMachine struct{ host.Machine }
-
-func (nopStateMachine) Features() host.Features { return host.Features{} }
+// nopStateMachine is the state machine of a host that is never started. It reports the applied index of the store. It
+// reads a snapshot only to verify its checksums. The host has already verified those of a checkpoint.
+type nopStateMachine struct {
+	host.Machine
+	disk kv.Disk
+}
 
 func (nopStateMachine) Restore(r io.Reader) error {
 	if _, ok := r.(*checkpoint.Received); ok {
@@ -161,21 +158,15 @@ func (nopStateMachine) Restore(r io.Reader) error {
 	return err
 }
 
-// nopDurableStateMachine is a nopStateMachine that reports the applied index of a disk store.
-type nopDurableStateMachine struct {
-	nopStateMachine
-	disk kv.Disk
-}
-
-func (s nopDurableStateMachine) Features() host.Features {
+func (s nopStateMachine) Features() host.Features {
 	// Checkpoints has the files that the member has received and not restored yet. Without them the host
 	// would report that the state is lost.
 	return host.Features{Durable: s, Checkpoints: s.disk, Diagnosis: s.disk.Diagnosis}
 }
 
-func (s nopDurableStateMachine) Applied() (raft.Index, raft.Term, error) {
+func (s nopStateMachine) Applied() (raft.Index, raft.Term, error) {
 	state := s.disk.State()
 	return raft.Index(state.Index), raft.Term(state.Term), nil
 }
 
-func (nopDurableStateMachine) Sync() error { return nil }
+func (nopStateMachine) Sync() error { return nil }

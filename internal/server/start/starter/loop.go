@@ -21,7 +21,7 @@ func (s *starter) run(ctx context.Context) (*Member, error) {
 		s.attempt.Unlock()
 		if err != nil {
 			s.flushLog()
-			return nil, s.explainStore(s.explain(cmp.Or(ctx.Err(), err), s.last.endpoints))
+			return nil, s.explain(cmp.Or(ctx.Err(), err), s.last.endpoints)
 		}
 	}
 	s.earlier.hasRun = true

@@ -31,6 +31,7 @@ func (c Config) open(ctx context.Context) (*Member, error) {
 		return nil, ExplainInvalid(err)
 	}
 	config := &loader.Server{Settings: c.Settings, Deps: c.Deps}
+	loader.UseDiskStore(&config.Settings, &config.Deps, 1<<20, 1<<20)
 	ports := waiting.NewPorts(&config.Settings, config.Deps, nil)
 	s := newStarter(ctx, config, ports, noNotifier{}, &earlierStarts{})
 	s.lostAfter, s.bootstrap.checkArchive = cmp.Or(c.lostAfter, s.lostAfter), c.checkArchive
