@@ -2,42 +2,30 @@ package archiveurl
 
 import (
 	"bytes"
-	"cmp"
-	"context"
-	"encoding/pem"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"net/http"
-	"net/http/httptest"
 	"os"
-	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"filippo.io/age"
 
-	"github.com/balsa-raft/balsa/internal/archive/objstore"
+	"github.com/balsa-raft/balsa/internal/archive/s3"
 )
 
-var validURLs = map[string]location{
-	"/a/b/":              {dir: "/a/b"},
-	"/a/50%?":            {dir: "/a/50%?"},
-	"file:///a%20b":      {dir: "/a b"},
-	"file:/a":            {dir: "/a"},
-	"file://localhost/a": {dir: "/a"},
-	"S3://bucket":        {s3: s3Location{bucket: "bucket"}},
-	"s3://bucket//a/b/?endpoint=http://localhost:1&region=r": {
-		s3: s3Location{bucket: "bucket", prefix: "a/b/", endpoint: "http://localhost:1", region: "r"}},
+// validURLs has the directory of each URL, or "" for a bucket.
+var validURLs = map[string]string{
+	"/a/b/":              "/a/b",
+	"/a/50%?":            "/a/50%?",
+	"file:///a%20b":      "/a b",
+	"file:/a":            "/a",
+	"file://localhost/a": "/a",
+	"S3://bucket":        "",
+	"s3://bucket//a/b/?endpoint=http://localhost:1&region=r": "",
 }
 
 func TestParse(t *testing.T) {
 	for url, want := range validURLs {
-		if got, err := parse(url); got != want || err != nil {
+		if got, err := parse(url); got.dir != want || err != nil {
 			t.Errorf("%s: %+v, %v", url, got, err)
 		}
 	}
@@ -59,7 +47,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(url)
 	}
 	f.Fuzz(func(t *testing.T, url string) {
-		if l, err := parse(url); err == nil && filepath.IsAbs(l.dir) == (l.s3.bucket != "") {
+		if l, err := parse(url); err == nil && filepath.IsAbs(l.dir) == (l.s3 != s3.Location{}) {
 			t.Errorf("%+v", l)
 		}
 	})
@@ -73,141 +61,15 @@ func writeFile(t *testing.T, text string) string {
 	return name
 }
 
-// setCredentialsFile hides the settings of the current user.
-func setCredentialsFile(t *testing.T, text string) {
+// setCredentials hides the settings of the current user.
+func setCredentials(t *testing.T) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
 			t.Setenv(name, "")
 		}
 	}
-	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", writeFile(t, text))
-}
-
-const credentialsFile = "[default]\naws_access_key_id = id\naws_secret_access_key = hunter2\n"
-
-func TestCredentials(t *testing.T) {
-	for _, text := range []string{"", "[default]\nhunter2\n", "[default]\naws_secret_access_key = hunter2\n"} {
-		setCredentialsFile(t, text)
-		if _, err := newCredentials(nil); err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%q: %v", text, err)
-		}
-	}
-	setCredentialsFile(t, credentialsFile)
-	t.Setenv("AWS_ACCESS_KEY_ID", "variable\n")
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	if v, err := new(staticProvider).Retrieve(); err != nil || v.AccessKeyID != "variable" {
-		t.Errorf("%q, %v", v.AccessKeyID, err)
-	}
-}
-
-// serveS3 responds according to the name of the object.
-func serveS3(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
-	body, _ := io.ReadAll(r.Body)
-	switch name := path.Base(r.URL.Path); {
-	case !strings.Contains(r.Header.Get("Authorization"), "Credential=id/"):
-		w.WriteHeader(http.StatusForbidden)
-	case r.Method == http.MethodPut && string(body) != "data": // aws-chunked
-		w.WriteHeader(http.StatusNotImplemented)
-	case strings.HasPrefix(name, "NoSuch"):
-		http.Error(w, "<Error><Code>"+name+"</Code></Error>", http.StatusNotFound)
-	case name == "huge":
-		w.Header().Set("Content-Length", "1000000000000")
-	case name == "truncated":
-		w.Header().Set("Content-Length", "10")
-	case name == "bucket":
-		fmt.Fprint(w, "<ListBucketResult><Contents><Key>p/log/</Key></Contents>"+
-			"<Contents><Key>p/log/a</Key></Contents></ListBucketResult>")
-	}
-}
-
-func TestS3(t *testing.T) {
-	for _, start := range []func(http.Handler) *httptest.Server{httptest.NewServer, httptest.NewTLSServer} {
-		server := start(http.HandlerFunc(serveS3))
-		defer server.Close()
-		setCredentialsFile(t, credentialsFile)
-		if c := server.Certificate(); c != nil {
-			bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
-			t.Setenv("AWS_CA_BUNDLE", writeFile(t, string(bundle)))
-		}
-		a, err := Open("s3://bucket/p?region=r&endpoint="+server.URL, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		if err := errors.Join(a.Store.Put(ctx, "a", []byte("data")), a.Store.Delete(ctx, "NoSuchKey")); err != nil {
-			t.Error(err)
-		}
-		for _, name := range []string{"NoSuchKey", "NoSuchBucket", "huge", "truncated"} {
-			if _, err := a.Store.Get(ctx, name); err == nil || errors.Is(err, fs.ErrNotExist) != (name == "NoSuchKey") {
-				t.Errorf("get %s: %v", name, err)
-			}
-		}
-		if names, err := a.Store.List(ctx, "log/", ""); err != nil || !slices.Equal(names, []string{"log/a"}) {
-			t.Errorf("list: %q, %v", names, err)
-		}
-		cancel()
-		if names, err := a.Store.List(ctx, "log/", ""); !errors.Is(err, context.Canceled) {
-			t.Errorf("canceled list: %q, %v", names, err)
-		}
-	}
-}
-
-// TestS3Responses: only a real S3 response makes an archive empty or an object missing, and only some failures are
-// retried.
-func TestS3Responses(t *testing.T) {
-	setCredentialsFile(t, credentialsFile)
-	const page = "<html><body>Back soon.</body></html>"
-	for _, c := range []struct {
-		status     int
-		kind, body string
-		want       error // of a listing, beside the kinds; errNotS3 for none of them
-	}{
-		{200, "application/xml", "<ListBucketResult><Name>bucket</Name></ListBucketResult>", nil},
-		{200, "application/xml", "<ListBucketResult><Name>other</Name></ListBucketResult>", errNotS3},
-		{200, "application/xml", "<ListBucketResult/>", errNotS3},
-		{200, "application/xml", "<ListBucketResult><Name>bucket</Name>", errNotS3},
-		{200, "application/xml", "<Error><Code>InternalError</Code></Error>", objstore.ErrBusy},
-		{200, "text/plain", page, errNotS3},
-		{200, "text/plain", "", errNotS3},
-		{404, "text/html", page, errNotS3},
-		{502, "text/html", page, objstore.ErrBusy},
-		{503, "application/xml", "<Error><Code>SlowDown</Code></Error>", objstore.ErrBusy},
-		{429, "text/plain", "", objstore.ErrBusy},
-		{403, "application/xml", "<Error><Code>AccessDenied</Code></Error>", fs.ErrPermission},
-	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", c.kind)
-			w.WriteHeader(c.status)
-			io.WriteString(w, c.body)
-		}))
-		a, err := Open("s3://bucket/p?region=r&endpoint="+server.URL, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = a.Store.List(t.Context(), "full/", "")
-		if got := errors.Unwrap(err); err != nil && cmp.Or(got, errNotS3) != c.want || err == nil && c.want != nil {
-			t.Errorf("%+v: %v", c, err)
-		}
-		if _, err := a.Store.Get(t.Context(), "a"); errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%+v: the object counts as missing", c)
-		}
-		server.Close()
-	}
-}
-
-var errNotS3 = errors.New("not from S3")
-
-func TestEndpointFromEnvironment(t *testing.T) {
-	setCredentialsFile(t, credentialsFile)
-	for i, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
-		want := fmt.Sprintf("http://127.0.0.1:%d", i+1)
-		t.Setenv(name, want)
-		s, err := openS3(s3Location{bucket: "bucket"}, Options{})
-		if err != nil || s.client.endpoint.url.String() != want {
-			t.Errorf("%s is not used: %v", name, err)
-		}
-	}
 }
 
 func TestAge(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 
 // TestCloseEndsConnections: no connection to S3 outlives its member.
 func TestCloseEndsConnections(t *testing.T) {
-	setCredentialsFile(t, credentialsFile)
+	setCredentials(t)
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New().Host("127.0.0.1")
 		l, err := network.Listen(t.Context(), "tcp", "127.0.0.1:9000")

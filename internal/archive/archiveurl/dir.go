@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 )
@@ -39,17 +40,17 @@ func (d *dirStore) Put(ctx context.Context, name string, data []byte) error {
 	}
 	// The upload would succeed, and neither the doctor nor an alert would notice that there are no backups.
 	if d.isPrivate {
-		return requestError{kind: os.ErrPermission, text: d.root + " is in a private directory of the systemd unit " +
+		return dirError{kind: os.ErrPermission, text: d.root + " is in a private directory of the systemd unit " +
 			"(PrivateTmp), which is deleted at each stop: set --backup-url to a directory outside /tmp and /var/tmp, " +
 			"and list that in the unit's ReadWritePaths"}
 	}
 	if d.mustExist && !d.Exists(ctx) {
-		return cmp.Or[error](ctx.Err(), requestError{kind: os.ErrPermission, text: "the cluster's archive " + d.root +
+		return cmp.Or[error](ctx.Err(), dirError{kind: os.ErrPermission, text: "the cluster's archive " + d.root +
 			" is not a directory on this host: mount it, or set --backup-url to its path here"})
 	}
 	err := d.Dir.Put(ctx, name, data)
 	if oserr.Is(err, syscall.EROFS) {
-		return requestError{kind: err, text: fmt.Sprintf("%v: under systemd, create the directory, add "+
+		return dirError{kind: err, text: fmt.Sprintf("%v: under systemd, create the directory, add "+
 			`ReadWritePaths=%s with "systemctl edit", and restart; otherwise mount it read-write`, err, d.root)}
 	}
 	return err
@@ -89,3 +90,14 @@ func isPrivateTmp(mountinfo, dir string) (isPrivate bool) {
 	}
 	return isPrivate
 }
+
+// dirError has the kind of a failure, which decides whether package archive retries, and a text that says what to do.
+type dirError struct {
+	kind error
+	text string
+}
+
+func (e dirError) Error() string { return e.text }
+func (e dirError) Unwrap() error { return e.kind }
+
+func (dirError) Is(target error) bool { return target == archive.ErrExplained }

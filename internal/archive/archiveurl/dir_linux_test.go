@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 )
 
@@ -36,9 +37,9 @@ func TestDirectoryInASandbox(t *testing.T) {
 	} {
 		a, err := Open(dir, Options{})
 		if err == nil {
-			err = put(t.Context(), a.Store)
+			err = a.Store.Put(t.Context(), "a", []byte(object))
 		}
-		if !strings.Contains(fmt.Sprint(err), want) {
+		if !strings.Contains(fmt.Sprint(err), want) || err != nil && !errors.Is(err, archive.ErrExplained) {
 			t.Errorf("%s: got %v, want %s", dir, err, want)
 		}
 	}

@@ -8,14 +8,20 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/fakestore"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/fakes3"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
+
+const object = "BLSa\x01data"
 
 var realURL = flag.String("archive", "", "URL of a scratch archive for TestRealStore")
 
@@ -40,10 +46,19 @@ func TestStores(t *testing.T) {
 		expectComplete(t, checkStore(t, openDir(t.TempDir())))
 	})
 	t.Run("s3", func(t *testing.T) {
-		setCredentialsFile(t, credentialsFile)
-		server := fakes3.Handler{Name: "bucket", Client: newFake()}
-		withMock(t, mockURL, script{server.ServeHTTP}, func(t *testing.T, m *mock) {
-			expectComplete(t, checkStore(t, objstore.Adapt(m.retrying)))
+		setCredentials(t)
+		synctest.Test(t, func(t *testing.T) {
+			host := memnet.New().Host("127.0.0.1") // no proxy of the environment applies to it
+			l, _ := host.Listen(t.Context(), "tcp", ":9000")
+			server := http.Server{Handler: fakes3.Handler{Name: "bucket", Client: newFake()}}
+			defer server.Close()
+			go server.Serve(l)
+			a, err := Open("s3://bucket/p?region=r&endpoint=http://127.0.0.1:9000", Options{Dial: host.DialContext})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer archive.CloseIdle(a.Store)
+			expectComplete(t, checkStore(t, a.Objects().Store))
 		})
 	})
 }

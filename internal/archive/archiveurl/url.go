@@ -1,5 +1,5 @@
 // Package archiveurl opens the backup archive that a URL names: a directory, or a prefix in an S3 bucket. It adds what
-// the library cannot link: the S3 client, zstd compression and age encryption.
+// the library cannot link: the S3 client (package s3), zstd compression (zstd.go) and age encryption (age.go).
 package archiveurl
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
+	"github.com/balsa-raft/balsa/internal/archive/s3"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
@@ -85,7 +86,7 @@ func Redact(url string) string {
 // location is a parsed URL. One of its fields is set.
 type location struct {
 	dir string
-	s3  s3Location
+	s3  s3.Location
 }
 
 func (l location) open(o Options) (objstore.Store, error) {
@@ -94,7 +95,7 @@ func (l location) open(o Options) (objstore.Store, error) {
 		dir.mustExist = o.MustExist
 		return dir, nil
 	}
-	return openS3(l.s3, o)
+	return s3.Open(l.s3, s3.Options{Failed: o.Failed, Dial: o.Dial})
 }
 
 const forms = "use file:///path or s3://bucket/prefix"
@@ -118,9 +119,9 @@ func parse(text string) (l location, err error) {
 	case err != nil || u.Opaque != "" || u.Fragment != "": // err quotes the URL
 		return l, errors.New("the archive URL is malformed: " + forms + ", without credentials")
 	case u.User != nil:
-		return l, errors.New("the archive URL contains credentials: " + credentialsAdvice)
+		return l, errors.New("the archive URL contains credentials: " + s3.CredentialsAdvice)
 	case u.Scheme == "s3":
-		l.s3, err = parseS3(u)
+		l.s3, err = s3.Parse(u)
 		return l, err
 	case u.Scheme != "file":
 		return l, fmt.Errorf("the archive URL has the unsupported scheme %s: %s, with ?endpoint=URL for a provider "+

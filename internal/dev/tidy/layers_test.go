@@ -57,8 +57,8 @@ var library = []layer{
 var belowServer = []layer{
 	{trees: []string{"internal/page"}, only: []string{base, "internal/sim"}},
 	{trees: []string{"internal/textfile"}, only: []string{base}, modules: []string{yaml, "golang.org/x/text"}},
-	{trees: []string{"internal/archive/archiveurl"}, modules: archiveModules,
-		tests: []string{"internal/store", "internal/server/platform"}},
+	{trees: []string{"internal/archive/s3"}, modules: archiveModules, tests: []string{"internal/server/platform"}},
+	{trees: []string{"internal/archive/archiveurl"}, modules: archiveModules, tests: []string{"internal/store"}},
 	{trees: []string{"internal/budget"}, only: []string{}},
 	{trees: []string{"internal/store"}, modules: []string{btree},
 		only:  []string{base, "internal/budget", "internal/health", "internal/storage", root},

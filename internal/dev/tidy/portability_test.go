@@ -28,7 +28,7 @@ var (
 	// haveOtherPaths lists the files whose paths are those of URLs, objects, gRPC methods or cgroups.
 	haveOtherPaths = []string{
 		"internal/archive/segment.go", "internal/network/endpoint/endpoint.go",
-		"internal/archive/archiveurl/s3_config.go", "internal/server/serverlog/serverlog.go",
+		"internal/archive/s3/config.go", "internal/server/serverlog/serverlog.go",
 		"internal/archive/archiveurl/opener.go", "internal/server/audit/auditor.go",
 		"internal/server/platform/cgroup.go", "internal/server/metrics/usage/slowlog.go",
 	}

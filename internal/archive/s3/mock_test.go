@@ -1,4 +1,4 @@
-package archiveurl
+package s3
 
 import (
 	"context"
@@ -74,7 +74,7 @@ func withMock(t *testing.T, url string, s script, test func(*testing.T, *mock)) 
 		go server.Serve(plain)
 		config := &tls.Config{Certificates: certificates, NextProtos: []string{"h2", "http/1.1"}}
 		go server.Serve(tls.NewListener(secure, config))
-		a, err := Open(url, Options{Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+		a, err := openURL(url, Options{Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
 			if m.dial != nil {
 				if conn, err := m.dial(ctx, address); conn != nil || err != nil {
 					return conn, err
@@ -87,7 +87,7 @@ func withMock(t *testing.T, url string, s script, test func(*testing.T, *mock)) 
 			t.Fatal(err)
 		}
 		defer archive.CloseIdle(a.Store)
-		transport := objstore.Adapt(a.Store).(*s3Store).client.http.Transport.(*http.Transport)
+		transport := objstore.Adapt(a.Store).(*Store).client.http.Transport.(*http.Transport)
 		transport.Proxy = nil
 		transport.TLSClientConfig.RootCAs, transport.TLSClientConfig.ServerName = roots, "example.com"
 		m.direct, m.retrying = a.Store, objstore.Export(a.Objects().Store)

@@ -1,4 +1,4 @@
-package archiveurl
+package s3
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// s3Location is a parsed s3:// URL.
-type s3Location struct {
+// Location is a parsed s3:// URL.
+type Location struct {
 	bucket                     string
 	prefix                     string // empty, or ends in a slash
 	endpoint, region, caBundle string
@@ -57,8 +57,9 @@ func (b *optionalBool) parse(text string) error {
 
 func (b optionalBool) or(fallback bool) bool { return b == setTrue || b == unset && fallback }
 
-func parseS3(u *url.URL) (s3Location, error) {
-	l := s3Location{bucket: u.Host, prefix: strings.TrimLeft(path.Clean("/"+u.Path)+"/", "/")}
+// Parse validates an s3:// URL. Its errors contain no secrets.
+func Parse(u *url.URL) (Location, error) {
+	l := Location{bucket: u.Host, prefix: strings.TrimLeft(path.Clean("/"+u.Path)+"/", "/")}
 	if s3utils.CheckValidBucketName(l.bucket) != nil || strings.Contains(l.bucket, ":") {
 		return l, errors.New("the archive URL has no valid bucket name: use s3://bucket/prefix, with ?endpoint=URL " +
 			"for a provider other than AWS")
@@ -78,7 +79,7 @@ func parseS3(u *url.URL) (s3Location, error) {
 	return l, nil
 }
 
-func (l *s3Location) set(name, value string) error {
+func (l *Location) set(name, value string) error {
 	switch name {
 	case "endpoint":
 		l.endpoint = value
@@ -123,7 +124,16 @@ func parseEndpoint(text string) (*url.URL, error) {
 	return u, nil
 }
 
-func openS3(l s3Location, o Options) (*s3Store, error) {
+// Options are optional.
+type Options struct {
+	// Failed sees the error of each request that may be retried.
+	Failed func(error)
+	// Dial replaces the operating system's network.
+	Dial endpoint.DialFunc
+}
+
+// Open reads the credentials and the environment, but does not access the bucket.
+func Open(l Location, o Options) (*Store, error) {
 	endpoint, err := newEndpoint(cmp.Or(l.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")), l)
 	if err != nil {
 		return nil, fmt.Errorf("AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL: %w", err)
@@ -146,7 +156,7 @@ func openS3(l s3Location, o Options) (*s3Store, error) {
 	if client.credentials, err = newCredentials(iam); err != nil {
 		return nil, err
 	}
-	s := &s3Store{client: client, prefix: l.prefix, failed: o.Failed}
+	s := &Store{client: client, prefix: l.prefix, failed: o.Failed}
 	switch l.sse {
 	case sseS3:
 		s.encryption = encrypt.NewSSE()
@@ -156,7 +166,7 @@ func openS3(l s3Location, o Options) (*s3Store, error) {
 	return s, err
 }
 
-func newHTTPClient(l s3Location, o Options) (*http.Client, error) {
+func newHTTPClient(l Location, o Options) (*http.Client, error) {
 	transport, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package archiveurl
+package s3
 
 import (
 	"cmp"
@@ -17,7 +17,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/textfile"
 )
 
-const credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE; for an " +
+// CredentialsAdvice says where credentials belong.
+const CredentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE; for an " +
 	"instance role or a web identity, add ?credentials=iam to the URL"
 
 // credentialsTTL is how soon a rotated credentials file takes effect.
@@ -97,11 +98,11 @@ func (p *staticProvider) Retrieve() (v credentials.Value, err error) {
 	if v = credentialsFrom(os.Getenv); v.AccessKeyID == "" && v.SecretAccessKey == "" {
 		if v, err = readSharedCredentials(); err != nil {
 			// Without %w: fs.ErrNotExist would be mistaken for a missing object.
-			return v, fmt.Errorf("found no S3 credentials (%v): %s", err, credentialsAdvice)
+			return v, fmt.Errorf("found no S3 credentials (%v): %s", err, CredentialsAdvice)
 		}
 	}
 	if v.AccessKeyID == "" || v.SecretAccessKey == "" {
-		return v, fmt.Errorf("the S3 credentials lack the access key ID or the secret key: %s", credentialsAdvice)
+		return v, fmt.Errorf("the S3 credentials lack the access key ID or the secret key: %s", CredentialsAdvice)
 	}
 	p.SetExpiration(time.Now().Add(credentialsTTL), 0)
 	return v, nil

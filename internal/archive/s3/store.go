@@ -1,4 +1,6 @@
-package archiveurl
+// Package s3 keeps the objects of a backup archive in an S3 bucket. It is not part of the library, because it links
+// minio-go.
+package s3
 
 import (
 	"context"
@@ -19,8 +21,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
 )
 
-// s3Store implements objstore.Store. Each method checks that its response is S3's, and not a proxy's web page.
-type s3Store struct {
+// Store implements objstore.Store. Each method checks that its response is S3's, and not a proxy's web page.
+type Store struct {
 	client     *s3Client
 	prefix     string
 	encryption encrypt.ServerSide // may be nil
@@ -29,11 +31,11 @@ type s3Store struct {
 	lackedRangesAt atomic.Int64 // Unix time; see Peek
 }
 
-func (s *s3Store) CloseIdle() { s.client.http.CloseIdleConnections() }
+func (s *Store) CloseIdle() { s.client.http.CloseIdleConnections() }
 
-func (*s3Store) Pace() objstore.Pace { return objstore.BilledPace() }
+func (*Store) Pace() objstore.Pace { return objstore.BilledPace() }
 
-func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
+func (s *Store) Put(ctx context.Context, name string, data []byte) error {
 	sum := md5.Sum(data)
 	header := http.Header{
 		"Content-Md5":  {base64.StdEncoding.EncodeToString(sum[:])}, // buckets with Object Lock require it
@@ -51,7 +53,7 @@ func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 	return s.wrap(ctx, "put", name, err)
 }
 
-func (s *s3Store) Get(ctx context.Context, name string) (none objstore.Object, _ error) {
+func (s *Store) Get(ctx context.Context, name string) (none objstore.Object, _ error) {
 	r, err := s.client.do(ctx, s3Request{method: http.MethodGet, key: s.prefix + name})
 	switch {
 	case isOversizedObject(r, err):
@@ -69,7 +71,7 @@ func (s *s3Store) Get(ctx context.Context, name string) (none objstore.Object, _
 func (r *s3Response) version() string { return strings.Trim(r.header.Get("ETag"), `"`) }
 
 // Head takes a proxy's 404 for the store's, because there is no body to tell them apart. No restore depends on that.
-func (s *s3Store) Head(ctx context.Context, name string) error {
+func (s *Store) Head(ctx context.Context, name string) error {
 	r, err := s.client.do(ctx, s3Request{method: http.MethodHead, key: s.prefix + name})
 	switch {
 	case err != nil:
@@ -86,7 +88,7 @@ func (s *s3Store) Head(ctx context.Context, name string) error {
 // rangeRetryTime is long, because each attempt at a server without ranges downloads a whole object.
 const rangeRetryTime = 6 * time.Hour
 
-func (s *s3Store) Peek(ctx context.Context, name string) (string, error) {
+func (s *Store) Peek(ctx context.Context, name string) (string, error) {
 	if time.Since(time.Unix(s.lackedRangesAt.Load(), 0)) < rangeRetryTime {
 		return "", nil
 	}
@@ -112,7 +114,7 @@ func (s *s3Store) Peek(ctx context.Context, name string) (string, error) {
 }
 
 // List always returns the ETag of each object.
-func (s *s3Store) List(ctx context.Context, q objstore.Query) (page objstore.Page, _ error) {
+func (s *Store) List(ctx context.Context, q objstore.Query) (page objstore.Page, _ error) {
 	l := listing{bucket: s.client.endpoint.bucket, root: s.prefix, dir: q.Dir, after: q.After}
 	query := l.query(q.Cursor)
 	// Only the first page is limited. With small later pages, a store that ignores start-after would need too many.
@@ -126,14 +128,14 @@ func (s *s3Store) List(ctx context.Context, q objstore.Query) (page objstore.Pag
 	return page, s.wrap(ctx, "list", q.Dir, err)
 }
 
-func (s *s3Store) Delete(ctx context.Context, names ...string) error {
+func (s *Store) Delete(ctx context.Context, names ...string) error {
 	if len(names) == 1 {
 		return s.deleteOne(ctx, names[0])
 	}
 	return s.deleteBatch(ctx, names)
 }
 
-func (s *s3Store) deleteOne(ctx context.Context, name string) error {
+func (s *Store) deleteOne(ctx context.Context, name string) error {
 	r, err := s.client.do(ctx, s3Request{method: http.MethodDelete, key: s.prefix + name})
 	if err == nil && !r.isAcknowledgement() && !r.isNoSuchKey() && !r.isEmptyNotFound() {
 		err = r.failure()
@@ -141,7 +143,7 @@ func (s *s3Store) deleteOne(ctx context.Context, name string) error {
 	return s.wrap(ctx, "delete", name, err)
 }
 
-func (s *s3Store) deleteBatch(ctx context.Context, names []string) error {
+func (s *Store) deleteBatch(ctx context.Context, names []string) error {
 	type object struct{ Key string }
 	request := struct {
 		XMLName xml.Name `xml:"Delete"`
@@ -170,11 +172,11 @@ func (s *s3Store) deleteBatch(ctx context.Context, names []string) error {
 	return s.wrap(ctx, "delete", names[0], err)
 }
 
-func (s *s3Store) url(name string) string {
+func (s *Store) url(name string) string {
 	return "s3://" + s.client.endpoint.bucket + "/" + s.prefix + name
 }
 
-func (s *s3Store) wrap(ctx context.Context, operation, name string, err error) error {
+func (s *Store) wrap(ctx context.Context, operation, name string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package archiveurl
+package s3
 
 import (
 	"cmp"
@@ -24,7 +24,7 @@ type s3Endpoint struct {
 const globalHost = "s3.amazonaws.com"
 
 // newEndpoint takes an empty address for AWS.
-func newEndpoint(address string, l s3Location) (*s3Endpoint, error) {
+func newEndpoint(address string, l Location) (*s3Endpoint, error) {
 	u, err := parseEndpoint(cmp.Or(address, globalHost))
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package archiveurl
+package s3
 
 import (
 	"context"
@@ -101,7 +101,7 @@ func TestSTSHasAnotherCAThanTheStore(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	a, err := Open("s3://bucket?region=r&credentials=iam&endpoint="+store.URL+"&ca-bundle="+bundle(other),
+	a, err := openURL("s3://bucket?region=r&credentials=iam&endpoint="+store.URL+"&ca-bundle="+bundle(other),
 		Options{Dial: dial})
 	if err == nil {
 		err = get(t.Context(), a.Store)

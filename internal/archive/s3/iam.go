@@ -1,4 +1,4 @@
-package archiveurl
+package s3
 
 import (
 	"context"
