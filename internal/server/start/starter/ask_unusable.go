@@ -65,7 +65,7 @@ func (s *starter) listedElsewhere() response {
 func (s *starter) askAsDuplicate(ctx context.Context) response {
 	s.original = nil
 	//mutant:false 2 unknown-peer-takes-over-a-young-cluster
-	if facts, err := datadir.ReadFacts(vfs.OS(), s.step.State.Dir); err != nil || facts.HasUnverifiedWitness {
+	if state := s.step.State; state.RecordErr != nil || state.Facts.HasUnverifiedWitness {
 		return response{peers: startup.Silent}
 	}
 	own, callers := s.own(), s.callersWith(func(survey.Caller) bool { return true })

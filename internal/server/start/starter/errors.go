@@ -6,63 +6,25 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
-// Reason classifies an Error.
-type Reason int
+// explained marks an error whose text already says what to do. explain adds nothing to it.
+type explained struct{ error }
 
-const (
-	Invalid Reason = iota + 1
-	Unreachable
-	Removed
-	FolderLost
-	Diverged
-)
+func (e explained) Unwrap() error { return e.error }
 
-// reasons maps exit codes to Reasons. A fenced member also exits with 20, but is reported by balsa.ErrFenced.
-var reasons = map[int]Reason{3: Invalid, 2: Unreachable, 20: Removed, 21: FolderLost}
+func invalid(format string, args ...any) error { return explained{condition.Invalidf(format, args...)} }
 
-// Error says why a server did not start, or has stopped, and what an operator can do about it.
-type Error struct {
-	Reason Reason
-	cause  error
-}
-
-func (e *Error) Error() string { return e.Unwrap().Error() }
-
-// Unwrap returns the error that this one explains.
-func (e *Error) Unwrap() error { return cmp.Or(e.cause, errors.New("")) }
-
-func invalid(format string, args ...any) error {
-	return ExplainInvalid(condition.Invalidf(format, args...))
-}
-
-// ExplainInvalid makes an *Error of package settings' error about the cluster. It returns any other error as it is.
-func ExplainInvalid(err error) error {
-	if condition.Of(err) != condition.Invalid {
-		return err
-	}
-	return &Error{Invalid, err}
-}
-
-// explain gives an error its Reason, and the commands to run. others are client URLs of other members, if known.
+// explain adds the commands to run to an error. others are client URLs of other members, if known.
 func (s *starter) explain(err error, others []string) error {
 	kind := condition.Of(err)
 	isRetried := kind == condition.DiskFull || kind == condition.Restarting
-	if kind == "" || isRetried || errors.As(err, new(*Error)) {
+	if kind == "" || isRetried || errors.As(err, new(explained)) {
 		return err
 	}
-	switch err, reason := condition.ForServer(err, s.describe(others)), reasons[kind.ExitCode()]; {
-	case kind == condition.Diverged:
-		return &Error{Diverged, err}
-	case reason == 0 || errors.Is(err, balsa.ErrFenced):
-		return err
-	default:
-		return &Error{reason, err}
-	}
+	return explained{condition.ForServer(err, s.describe(others))}
 }
 
 // describe returns the values for the commands in a remedy.

@@ -38,5 +38,5 @@ func TestJoinEtcd(t *testing.T) {
 	defer s.Stop()
 	c := loopbackConfig(t, "n1")
 	c.JoinEndpoints = []string{l.Addr().String()}
-	expectError(t, c, Invalid, "is an etcd cluster")
+	expectError(t, c, exitInvalid, "is an etcd cluster")
 }

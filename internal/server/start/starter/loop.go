@@ -10,7 +10,7 @@ import (
 )
 
 // run returns as soon as the member runs, which may be before there is a leader: see instance.Server.Ready. An error
-// that an operator can act on is an *Error.
+// that an operator can act on has a condition.Kind, and says what to do.
 func (s *starter) run(ctx context.Context) (*Member, error) {
 	defer s.waiter.ClosePeers()
 	for s.running == nil {

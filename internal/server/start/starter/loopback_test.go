@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
@@ -36,16 +37,17 @@ func loopbackConfig(t *testing.T, name string) Config {
 	return c
 }
 
-// expectError checks that the server does not start, for this reason.
-func expectError(t *testing.T, c Config, reason Reason, text string) {
+const exitUnreachable, exitInvalid, exitRemoved, exitDirectoryLost = 2, 3, 20, 21
+
+// expectError checks that the server does not start, and would exit with this code.
+func expectError(t *testing.T, c Config, code int, text string) {
 	t.Helper()
 	m, err := c.open(t.Context())
 	if err == nil {
 		m.Close()
 	}
-	var known *Error
-	if !errors.As(err, &known) || known.Reason != reason || !strings.Contains(known.Error(), text) {
-		t.Errorf("got %v, want reason %d, %q", err, reason, text)
+	if condition.Of(err).ExitCode() != code || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want exit code %d, %q", err, code, text)
 	}
 }
 
@@ -168,7 +170,7 @@ func TestReplacedServerIsRejected(t *testing.T) {
 			peerURL = "http://" + loopback.Address(t)
 		}
 		added := replace(t, cs[0], uint64(c.Status().ID), peerURL)
-		if err := c.Wait(t.Context()); err == nil || err.(*Error).Reason != Removed {
+		if err := c.Wait(t.Context()); condition.Of(err) != condition.Removed {
 			t.Errorf("the old member stopped with %v", err)
 		}
 		c.Close()
@@ -179,7 +181,7 @@ func TestReplacedServerIsRejected(t *testing.T) {
 		if sameURL {
 			text = "has replaced this server"
 		}
-		expectError(t, cs[2], Removed, text)
+		expectError(t, cs[2], exitRemoved, text)
 		isFree(t, cs[2].ListenClients[0])
 		if !sameURL {
 			continue
@@ -241,7 +243,7 @@ func TestDifferentInitialMembers(t *testing.T) {
 	cs[0].UnsafeBootstrap = true
 	start(t, cs[0])
 	cs[1].Token = "another"
-	expectError(t, cs[1], Invalid, "was started with a different member list or token")
+	expectError(t, cs[1], exitInvalid, "was started with a different member list or token")
 }
 
 // TestDataDirOverridesSettings: after the first start, the bootstrap settings do not matter, not even

@@ -46,7 +46,7 @@ func newWatchedMember(s *starter) *Member {
 	return m
 }
 
-// Wait blocks until ctx is done, and then returns nil, or until the member stops by itself. In that case an *Error says
+// Wait blocks until ctx is done, and then returns nil, or until the member stops by itself. In that case the error says
 // what an operator can do. In both cases the member must still be closed.
 func (m *Member) Wait(ctx context.Context) error {
 	select {

@@ -3,7 +3,6 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
 	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/platform"
@@ -28,7 +28,7 @@ type Config struct {
 
 func (c Config) open(ctx context.Context) (*Member, error) {
 	if err := c.Validate(); err != nil {
-		return nil, ExplainInvalid(err)
+		return nil, err
 	}
 	config := &loader.Server{Settings: c.Settings, Deps: c.Deps}
 	loader.UseDiskStore(&config.Settings, &config.Deps, 1<<20, 1<<20)
@@ -66,8 +66,7 @@ func testJoinInVain(t *testing.T) {
 	c.JoinEndpoints = []string{"b:2379"}
 	started := time.Now()
 	_, err := c.open(t.Context())
-	e, ok := errors.AsType[*Error](err)
-	if !ok || e.Reason != Unreachable || !strings.HasPrefix(e.Error(), "cannot reach") {
+	if condition.Of(err).ExitCode() != exitUnreachable || !strings.HasPrefix(err.Error(), "cannot reach") {
 		t.Errorf("got %v", err)
 	}
 	if took := time.Since(started); took < 30*time.Second || took > 35*time.Second {

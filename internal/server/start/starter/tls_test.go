@@ -43,7 +43,7 @@ func TestMembersWithTLS(t *testing.T) {
 	if err := os.RemoveAll(one.Dir); err != nil {
 		t.Fatal(err)
 	}
-	expectError(t, one, FolderLost, "is empty, but the cluster knows the member at https://")
+	expectError(t, one, exitDirectoryLost, "is empty, but the cluster knows the member at https://")
 }
 
 // TestServerChangesToTLS: a server whose URLs change to https remains the same member.
