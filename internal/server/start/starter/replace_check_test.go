@@ -283,6 +283,29 @@ func TestDryRunWithAStoppedPeer(t *testing.T) {
 	})
 }
 
+// TestDryRunKeepsItsLoginFromAnotherCluster: the host that --join names now runs another cluster.
+func TestDryRunKeepsItsLoginFromAnotherCluster(t *testing.T) {
+	onSecured(t, func(s *secured) {
+		x, audit := s.config("x", "x"), filepath.Join(s.root, "audit.log")
+		x.InitialCluster, x.AuditLog, x.AuditCalls, x.AuditLogBytes = initialCluster("x"), audit, []string{"all"}, 1<<30
+		_, err := s.openAll(x)
+		s.must(err)
+		(&secured{testbed: s.testbed}).enableAuth("x")
+		c := withLogin(s.config("c", "c"))
+		c.AutoReplace, c.InitialCluster, c.JoinEndpoints = true, nil, []string{"http://x:2379", "http://b:2379"}
+		s.restart(c)
+		time.Sleep(time.Minute)
+		text, err := os.ReadFile(audit)
+		s.must(err)
+		for line := range strings.Lines(string(text)) {
+			if strings.Contains(line, `"from":"c:`) && !strings.Contains(line, "AuthStatus") {
+				s.Errorf("the other cluster has logged %s", line)
+			}
+		}
+		s.expectDryRun("c", works)
+	})
+}
+
 func TestDryRunInASmallCluster(t *testing.T) {
 	t.Parallel()
 	onEmptyTestbed(t, func(p *testbed) {

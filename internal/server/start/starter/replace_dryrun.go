@@ -112,6 +112,7 @@ func (s *starter) keepUsefulEndpoints(ctx context.Context, st node.Status, ownUR
 			return err // the next step reports it
 		})
 		switch {
+		//mutant:false dry-run-logs-in-at-another-cluster
 		case responder != nil && responder.ClusterId != st.Cluster:
 			foreign = append(foreign, url)
 		//mutant:false member-replaces-itself-through-itself
