@@ -48,13 +48,13 @@ type Server struct {
 	rejections    *listener.Rejections
 	flushLog      func() // may be nil
 
-	ready   chan struct{} // closed once the member is published
-	done    chan struct{} // closed once the node has stopped, and that is in the log
-	cutOff  chan struct{} // closed once the connections of clients are
-	stop    context.CancelFunc
-	wait    sync.WaitGroup
-	history sync.WaitGroup // for the last write of the history
-	close   func() error   // stopAll, once
+	ready    chan struct{} // closed once the member is published
+	done     chan struct{} // closed once the node has stopped, and that is in the log
+	cutOff   chan struct{} // closed once the connections of clients are
+	stop     context.CancelFunc
+	wait     sync.WaitGroup
+	timeline sync.WaitGroup // for its last write
+	close    func() error   // stopAll, once
 }
 
 // newServer starts the peer services for a running node. It takes ownership of the node.
@@ -120,7 +120,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	if events := s.run.events; events != nil {
 		s.start(func() { s.member.View.WatchLeader(ctx, events) })
 		s.start(func() { s.member.Membership.CancelStuckSwitchovers(ctx, events) })
-		s.history.Go(func() { s.member.Reports.RecordHistory(ctx, events, s.start, s.ready) })
+		s.timeline.Go(func() { s.member.Reports.RecordTimeline(ctx, events, s.start, s.ready) })
 	}
 	s.startRepair(ctx)
 	return s
@@ -263,7 +263,7 @@ func (s *Server) stopAll() error {
 	case <-grace.Done():
 	}
 	s.stampAtStop()
-	s.history.Wait() // while the node still locks the data directory
+	s.timeline.Wait() // while the node still locks the data directory
 	// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
 	err := s.member.Node.Close()
 	s.member.Conns.CloseAll()

@@ -48,7 +48,7 @@ type Member struct {
 	Passwords   *authn.Passwords
 	RecentKeys  *usage.RecentKeys
 	SlowLog     *usage.SlowLog
-	History     *timeline.Recorder // the recent metrics and events
+	Timeline    *timeline.Recorder // the recent metrics and events
 
 	NewHistory *newhistory.Starter
 	Reads      *reads.Barrier
@@ -86,7 +86,7 @@ func New(config Config, n part.Node, st part.Store, others part.Peers, start fun
 		Passwords:   authn.NewPasswords(config.BcryptCost),
 		RecentKeys:  &usage.RecentKeys{},
 		SlowLog:     usage.NewSlowLog(config.Logger, config.SlowRequest),
-		History:     newHistory(config),
+		Timeline:    newTimeline(config),
 	}
 	s.Budget = s.newBudget()
 	s.WatchMemory.Budget = s.Budget
@@ -109,7 +109,7 @@ func newScanSlots(st part.Store) *fair.Slots {
 	})
 }
 
-func newHistory(c Config) *timeline.Recorder {
+func newTimeline(c Config) *timeline.Recorder {
 	return timeline.New(timeline.Config{
 		ID: c.ID, Name: c.Name, Version: c.Version, FS: c.Env.Files(), Dir: c.MemberDir,
 		Logger: c.Logger, Totals: c.Metrics.Totals,

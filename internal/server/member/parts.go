@@ -52,7 +52,7 @@ func (s *Member) addParts(c Config, start func(func())) {
 	s.Backups = backups.New(b, s.Reads, c.BackupPolicy)
 	s.Reports = reports.New(b, reports.Sources{
 		Watches: s.Watches, Budget: s.Budget, Clients: s.Clients, RecentKeys: s.RecentKeys, Conns: s.Conns,
-		History: s.History, Quota: s.Quota, Compaction: s.Compaction, Membership: s.Membership, Backups: s.Backups,
+		Timeline: s.Timeline, Quota: s.Quota, Compaction: s.Compaction, Membership: s.Membership, Backups: s.Backups,
 		Preview: c.Preview, IsPeerKeyDue: c.IsPeerKeyDue, SharedSettings: c.Shared(c.Deps, c.Signer),
 		TokenKey: c.Signer.KeyDigest(), Listeners: c.Listeners, StoreDisk: c.StoreDisk,
 	}, start)

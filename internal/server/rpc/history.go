@@ -44,7 +44,7 @@ type histories struct {
 
 func newHistories(m *member.Member) *histories {
 	return &histories{
-		config: &m.Config, node: m.Node, peers: m.Peers, history: m.History, reports: m.Reports,
+		config: &m.Config, node: m.Node, peers: m.Peers, history: m.Timeline, reports: m.Reports,
 		semaphore: make(chan struct{}, 1),
 	}
 }
@@ -67,7 +67,7 @@ func peerHistoryService(m *member.Member) *grpc.ServiceDesc {
 		if !g.Valid() {
 			return nil, status.Error(codes.InvalidArgument, "balsa: invalid step or number of points")
 		}
-		l := m.History.Local(*g)
+		l := m.Timeline.Local(*g)
 		return &l, nil
 	}
 	return &grpc.ServiceDesc{ServiceName: historyService, Methods: []grpc.MethodDesc{

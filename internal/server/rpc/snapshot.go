@@ -49,7 +49,7 @@ type snapshotter struct {
 // NewSnapshotter returns the snapshotter of a member.
 func NewSnapshotter(m *member.Member, start func(func())) *snapshotter {
 	return &snapshotter{
-		config: &m.Config, node: m.Node, store: m.Store, view: m.View, history: m.History, reads: m.Reads,
+		config: &m.Config, node: m.Node, store: m.Store, view: m.View, history: m.Timeline, reads: m.Reads,
 		routing: m.Routing, Sending: make(chan struct{}, 1), start: start,
 	}
 }

@@ -46,7 +46,7 @@ type Policy struct {
 	settle   func()
 
 	// Owned by Manager.Run.
-	saved     backuppolicy.Record // without History
+	saved     backuppolicy.Record // without Owner
 	saveError bool
 	target    target // of archive
 }

@@ -12,15 +12,15 @@ import (
 // Manager combines the Raft configuration with what the members have published. It is safe for concurrent use.
 type Manager struct {
 	*part.Base
-	Levels  *levels.Gate
-	History *newhistory.Starter
+	Levels     *levels.Gate
+	NewHistory *newhistory.Starter
 
 	Requested RequestedTerms
 }
 
 // New returns a Manager.
 func New(b *part.Base, levels *levels.Gate, history *newhistory.Starter) *Manager {
-	return &Manager{Base: b, Levels: levels, History: history}
+	return &Manager{Base: b, Levels: levels, NewHistory: history}
 }
 
 // Start publishes this member, and then closes ready. Its loops run until ctx ends.

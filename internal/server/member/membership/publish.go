@@ -84,7 +84,7 @@ func (s *Manager) PublishOnce(ctx context.Context, self *kv.MemberAttributes) er
 	if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
 		return err
 	}
-	if err := s.History.Start(ctx); err != nil {
+	if err := s.NewHistory.Start(ctx); err != nil {
 		return err
 	}
 	if err := s.Levels.RaiseAtStart(ctx); err != nil {

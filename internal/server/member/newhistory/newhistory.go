@@ -69,6 +69,10 @@ func New(b *part.Base, found Directory, lostEnd LostArchiveEnd) *Starter {
 	return s
 }
 
+// isForcedFrom reports whether --force-new-cluster has made this cluster, while the store still has the history of
+// another.
+func (s *Starter) isForcedFrom(stored uint64) bool { return s.isForced.Load() && stored != s.cluster }
+
 // IsOpen reports whether clients may write, and use the quorum. It never waits.
 func (s *Starter) IsOpen() bool { return s == nil || s.checked.Load() == nil && !s.IsDue() }
 
@@ -82,7 +86,7 @@ func (s *Starter) IsDue() bool {
 	}
 	history := s.Store.History()
 	//mutant:false 2 force-continues-the-old-history
-	return history.IsDue() || s.isForced.Load() && history.Cluster != s.cluster
+	return history.IsDue() || s.isForcedFrom(history.Cluster)
 }
 
 // HasEvidence reports whether this member's own directory may be an older one.
@@ -274,7 +278,7 @@ func (s *Starter) situation(heard map[balsa.NodeID]Evidence) situation {
 	history, own := s.Store.History(), s.evidence()
 	st := s.Node.Status() // after the history, whose term it bounds
 	now := situation{
-		isRestored: history.IsDue(), isForced: s.isForced.Load() && history.Cluster != s.cluster,
+		isRestored: history.IsDue(), isForced: s.isForcedFrom(history.Cluster),
 		forceMayLackWrites: !s.Found.Forced.HasEveryWrite,
 		term:               uint64(st.Term), startedIn: termOf(history.Cluster, s.cluster, uint64(st.Term)),
 	}

@@ -11,7 +11,7 @@ import (
 // Barrier knows what the clients of this member may have seen. It is safe for concurrent use.
 type Barrier struct {
 	*part.Base
-	History      *newhistory.Starter
+	NewHistory   *newhistory.Starter
 	LeaseBacklog *renewal.Backlog // may be nil
 	// HasServedState means that the store has all that this member had served before its start.
 	HasServedState bool
@@ -22,7 +22,7 @@ type Barrier struct {
 // New returns a Barrier.
 func New(b *part.Base, history *newhistory.Starter, backlog *renewal.Backlog, hasServedState bool) *Barrier {
 	return &Barrier{
-		Base: b, History: history, LeaseBacklog: backlog, HasServedState: hasServedState,
+		Base: b, NewHistory: history, LeaseBacklog: backlog, HasServedState: hasServedState,
 		relayed: &relayed{uncovered: make(chan struct{}, 1)},
 	}
 }

@@ -12,16 +12,16 @@ import (
 // see revisions that were used before, and leases that are about to end.
 func (s *Barrier) AwaitHistory(ctx context.Context) error {
 	//mutant:true client-sees-the-old-history
-	if s.History.IsOpen() {
+	if s.NewHistory.IsOpen() {
 		return nil
 	}
 	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
 	defer cancel()
-	err := s.History.AwaitCheck(waiting)
+	err := s.NewHistory.AwaitCheck(waiting)
 	if err != nil && !s.View.HasLeader() {
 		err = balsa.ErrNoLeader
 	}
-	for level := balsa.Linearizable; err == nil && s.History.IsDue(); {
+	for level := balsa.Linearizable; err == nil && s.NewHistory.IsDue(); {
 		var applied balsa.Index
 		applied, err = s.Node.Read(waiting, level)
 		level = balsa.MinIndex(applied + 1)
@@ -35,7 +35,7 @@ func (s *Barrier) AwaitHistory(ctx context.Context) error {
 // awaitLocalHistory is AwaitHistory for the local state. That of a member which has kept running needs no check, and so
 // no leader.
 func (s *Barrier) awaitLocalHistory(ctx context.Context) error {
-	if !s.History.IsStarting() {
+	if !s.NewHistory.IsStarting() {
 		return nil
 	}
 	return s.AwaitHistory(ctx)

@@ -84,13 +84,13 @@ func (s *Barrier) AwaitMonotonic(ctx context.Context) error {
 // IsMonotonic reports whether the local state is as new as anything that this member has served.
 func (s *Barrier) IsMonotonic() bool {
 	isCaughtUp := s.HasServedState || s.Node.CheckCaughtUp() == nil
-	return isCaughtUp && !s.IsBehindClients() && !s.History.HasEvidence()
+	return isCaughtUp && !s.IsBehindClients() && !s.NewHistory.HasEvidence()
 }
 
 // awaitServedState waits until this member has the state that it served before its restart. Even if it has that, it
 // first waits for a moment: with a leader, it is about to have newer state.
 func (s *Barrier) awaitServedState(ctx context.Context) error {
-	if !s.HasServedState || s.History.HasEvidence() {
+	if !s.HasServedState || s.NewHistory.HasEvidence() {
 		return s.AwaitCaughtUp(ctx)
 	}
 	timeout, _ := s.catchUpTimeout(ctx)
@@ -100,7 +100,7 @@ func (s *Barrier) awaitServedState(ctx context.Context) error {
 		defer cancel()
 		_, _ = s.Node.Read(waiting, balsa.Monotonic)
 	}
-	if s.History.IsStarting() && s.Node.CheckCaughtUp() == nil { // its leader may be starting a new history
+	if s.NewHistory.IsStarting() && s.Node.CheckCaughtUp() == nil { // its leader may be starting a new history
 		return s.AwaitHistory(ctx)
 	}
 	return nil
@@ -143,7 +143,7 @@ func (s *Barrier) AwaitStart(ctx context.Context) error {
 		_ = s.catchUp(ctx, s.ElectionTimeout/2) // Status responds without a quorum too
 	}
 	remaining := time.Until(s.Metrics.Start.Add(StatusWait))
-	if remaining <= 0 || s.Node.CheckCaughtUp() == nil && !s.History.IsStarting() {
+	if remaining <= 0 || s.Node.CheckCaughtUp() == nil && !s.NewHistory.IsStarting() {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, remaining)

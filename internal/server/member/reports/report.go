@@ -102,7 +102,7 @@ func (s *Reporter) hasAlwaysBeenAlone(n node.Status) bool {
 		return false
 	}
 	showsPeer := func(e timeline.Event) bool { return e.Kind == timeline.MemberRemoved }
-	return !slices.ContainsFunc(s.History.Events(time.Time{}), showsPeer)
+	return !slices.ContainsFunc(s.Timeline.Events(time.Time{}), showsPeer)
 }
 
 // dirCondition returns why a member without a log waits, or "".

@@ -31,7 +31,7 @@ type Sources struct {
 	Clients    *admit.Tracker
 	RecentKeys *usage.RecentKeys
 	Conns      *listener.ConnBudget
-	History    *timeline.Recorder
+	Timeline   *timeline.Recorder
 	Quota      *alarms.Quota
 	Compaction *compaction.Manager
 	Membership *membership.Manager

@@ -13,15 +13,15 @@ import (
 
 // Record is the body of datadir.BackupPolicyFile, as JSON.
 type Record struct {
-	Policy  Policy  `json:"policy"`
-	History History `json:"history"`
-	Place   Place   `json:"place"`
+	Policy Policy `json:"policy"`
+	Owner  Owner  `json:"history"`
+	Place  Place  `json:"place"`
 	// HasMarkers is false in a record of 0.8.0, which does not write datadir.Facts.BackedUp.
 	HasMarkers bool `json:"markers,omitzero"`
 }
 
-// History tells a member from one that was restored or forced from it. The cluster ID alone may be the same.
-type History struct {
+// Owner tells a member from one that was restored or forced from it. The cluster ID alone may be the same.
+type Owner struct {
 	Cluster     uint64 `json:"cluster,string"`
 	Incarnation uint64 `json:"incarnation,string"`
 	Forced      int    `json:"forced"` // the number of previous cluster IDs
@@ -34,18 +34,18 @@ type Place struct {
 	Inode       uint64 `json:"inode,string"` // two containers may have the same path and address
 }
 
-func historyIn(fsys vfs.FS, dir string) (History, error) {
+func ownerOf(fsys vfs.FS, dir string) (Owner, error) {
 	m, err := datadir.ReadManifest(fsys, dir)
-	return History{m.ClusterID, m.Incarnation, len(m.PreviousIDs)}, err
+	return Owner{m.ClusterID, m.Incarnation, len(m.PreviousIDs)}, err
 }
 
 // Write durably replaces the record in a member's directory.
 func Write(fsys vfs.FS, dir string, p Policy, place Place) error {
-	history, err := historyIn(fsys, dir)
+	owner, err := ownerOf(fsys, dir)
 	if err != nil {
 		return err
 	}
-	body, _ := json.Marshal(Record{p, history, place, true}) // no field can fail
+	body, _ := json.Marshal(Record{p, owner, place, true}) // no field can fail
 	if len(body) > datadir.BackupPolicyFile.BodyBytes {
 		return errors.New("the backup settings are too long: use fewer recipients")
 	}
@@ -65,11 +65,11 @@ func Read(fsys vfs.FS, dir string) (r Record, isOwn bool, _ error) {
 	if err != nil {
 		return Record{}, false, err
 	}
-	history, err := historyIn(fsys, dir)
+	owner, err := ownerOf(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, false, nil
 	}
-	return r, history == r.History, err
+	return r, owner == r.Owner, err
 }
 
 func decode(body []byte) (r Record, _ error) {

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -65,7 +66,7 @@ func (s *starter) listedElsewhere() response {
 func (s *starter) askAsDuplicate(ctx context.Context) response {
 	s.original = nil
 	//mutant:false 2 unknown-peer-takes-over-a-young-cluster
-	if state := s.step.State; state.RecordErr != nil || state.Facts.HasUnverifiedWitness {
+	if state := s.step.State; cmp.Or(state.Err, state.RecordErr) != nil || state.Facts.HasUnverifiedWitness {
 		return response{peers: startup.Silent}
 	}
 	own, callers := s.own(), s.callersWith(func(survey.Caller) bool { return true })

@@ -12,16 +12,16 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/metrics/timeline"
 )
 
-// RecordHistory feeds History until ctx is done or the node stops. It returns once the history is written, or the write
+// RecordTimeline feeds the Timeline until ctx is done or the node stops. It returns once the timeline is written, or the write
 // has timed out. start runs a goroutine that the caller waits for at shutdown.
-func (s *Reporter) RecordHistory(
+func (s *Reporter) RecordTimeline(
 	ctx context.Context, node part.EventSource, start func(func()), ready <-chan struct{},
 ) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	// The store has the names, but a hung disk can block it, and the events of that time matter most.
 	var names sync.Map
-	observer := timeline.NewObserver(s.History, func(id uint64) string {
+	observer := timeline.NewObserver(s.Timeline, func(id uint64) string {
 		name, _ := names.Load(id)
 		text, _ := name.(string)
 		return text
@@ -43,12 +43,12 @@ func (s *Reporter) RecordHistory(
 			}
 		}
 	})
-	s.History.Run(ctx, ready, func() string { return timeline.StopReason(s.Quota.StopReason()) })
+	s.Timeline.Run(ctx, ready, func() string { return timeline.StopReason(s.Quota.StopReason()) })
 }
 
 // pollHistory reports the state for which the node has no events.
 func (s *Reporter) pollHistory(observer *timeline.Observer, names *sync.Map) {
-	s.History.SetSize(s.Store.Size(), s.Disk.Status().Free)
+	s.Timeline.SetSize(s.Store.Size(), s.Disk.Status().Free)
 	published := s.Store.Members()
 	names.Clear()
 	for _, m := range published {

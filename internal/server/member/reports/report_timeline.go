@@ -17,7 +17,7 @@ const (
 
 // addHistory adds the latencies, events and trends to a report.
 func (s *Reporter) addHistory(r *diagnosis.Report) {
-	w := s.History.Window(latencyWindow)
+	w := s.Timeline.Window(latencyWindow)
 	latency := func(l timeline.Latency) diagnosis.Latency {
 		return diagnosis.Latency{Span: w.Span, Count: l.Count, Mean: l.Mean, P50: l.P50, P99: l.P99}
 	}
@@ -25,13 +25,13 @@ func (s *Reporter) addHistory(r *diagnosis.Report) {
 	for i, p := range r.Peers {
 		r.Peers[i].RTT = latency(w.RTT[uint64(p.ID)])
 	}
-	addEvents(r, s.History.Events(time.Now().Add(-repairWindow)))
+	addEvents(r, s.Timeline.Events(time.Now().Add(-repairWindow)))
 	for i, e := range r.Elections {
 		r.Elections[i].Requested = s.Membership.Requested.Has(balsa.Term(e.Term))
 	}
 
 	var store, used []diagnosis.Point
-	for _, size := range s.History.Sizes(diagnosis.TrendSpanMax) {
+	for _, size := range s.Timeline.Sizes(diagnosis.TrendSpanMax) {
 		store = append(store, diagnosis.Point{At: size.At, Bytes: size.StoreBytes})
 		if size.DiskFreeBytes > 0 {
 			used = append(used, diagnosis.Point{At: size.At, Bytes: -size.DiskFreeBytes})
