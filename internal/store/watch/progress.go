@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"iter"
 	"maps"
 	"slices"
 )
@@ -86,18 +87,33 @@ func (s *Stream) notifyIdle(revision int64) {
 }
 
 func (s *Stream) notifyAll(revision int64) {
-	if len(s.watchers) > 0 && !s.hasWatcherAfter(revision) {
+	if len(s.watchers) > 0 && !s.latestStart.IsAfter(revision, s.starts) {
 		s.notices = append(s.notices, notice{Response: Response{ID: AllWatchers, Revision: revision}})
 	}
 }
 
-// hasWatcherAfter reports whether a watcher starts after a revision.
-func (s *Stream) hasWatcherAfter(revision int64) bool {
-	if s.startMax > revision { // otherwise each progress request would visit all watchers
-		s.startMax = 0
-		for _, w := range s.watchers {
-			s.startMax = max(s.startMax, w.start)
+func (s *Stream) starts(yield func(int64) bool) {
+	for _, w := range s.watchers {
+		if !yield(w.start) {
+			return
 		}
 	}
-	return s.startMax > revision
+}
+
+// LatestStart is an upper bound on the start revisions of a stream's watchers. Without it, each progress request would
+// visit all watchers. A watcher that is removed does not lower it.
+type LatestStart struct{ bound int64 }
+
+// Add records the start of a new watcher.
+func (l *LatestStart) Add(start int64) { l.bound = max(l.bound, start) }
+
+// IsAfter reports whether a watcher starts after a revision. It reads starts only if the bound is after it.
+func (l *LatestStart) IsAfter(revision int64, starts iter.Seq[int64]) bool {
+	if l.bound > revision {
+		l.bound = 0
+		for start := range starts {
+			l.Add(start)
+		}
+	}
+	return l.bound > revision
 }

@@ -84,9 +84,9 @@ type Stream struct {
 	unread, marked int64      // their unread events are in these revisions, inclusive; unread is 0 if there are none
 	evicted        []eviction // synced watchers that are to become unsynced
 
-	watchers map[int64]*watcher
-	nextID   int64
-	startMax int64 // no watcher starts later
+	watchers    map[int64]*watcher
+	nextID      int64
+	latestStart LatestStart
 
 	synced       ranges[*watcher]
 	needs        int       // the memory that their next revision requires, if it did not fit
@@ -176,7 +176,8 @@ func (s *Stream) Create(r Request) (id, revision int64, err error) {
 	case s.watchers[w.id] != nil:
 		return 0, revision, ErrDuplicateID
 	}
-	s.watchers[w.id], s.startMax = w, max(s.startMax, w.start)
+	s.watchers[w.id] = w
+	s.latestStart.Add(w.start)
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	//mutant:later 2 watch-starts-at-a-stale-revision

@@ -139,10 +139,12 @@ func (b *chargedBody) readAll() ([]byte, error) {
 	if _, err := io.CopyN(&text, b, bodyFreeBytes+1); err == nil {
 		text.Grow(int(b.covered) - text.Len() + bytes.MinRead)
 	} else if err != io.EOF {
-		return text.Bytes(), err
+		return nil, err
 	}
-	_, err := text.ReadFrom(b)
-	return text.Bytes(), err
+	if _, err := text.ReadFrom(b); err != nil {
+		return nil, err
+	}
+	return text.Bytes(), nil
 }
 
 func (j chargedJSON) unmarshal(b *chargedBody, text []byte, m proto.Message) error {

@@ -18,16 +18,16 @@ type table struct {
 	call    *call
 	decided chan struct{} // gets a token when creating is cleared
 
-	mu       sendLock // guards the fields below, the feeds and the watchers
-	feeds    [feedKinds]*feed
-	watchers map[int64]*watcher // by the client's ID
-	all      []*watcher         // the same: a progress request visits each, which is several times slower in a map
-	nextID   int64
-	startMax int64    // no watcher starts later
-	creating *watcher // its request has no response yet
-	limits   clientWatches
-	progress []int64 // the lowest revision that answers each progress request
-	sent     int64   // the highest revision in a response
+	mu          sendLock // guards the fields below, the feeds and the watchers
+	feeds       [feedKinds]*feed
+	watchers    map[int64]*watcher // by the client's ID
+	all         []*watcher         // the same, for progress requests: a map is several times slower to visit
+	nextID      int64
+	latestStart watch.LatestStart
+	creating    *watcher // its request has no response yet
+	limits      clientWatches
+	progress    []int64 // the lowest revision that answers each progress request
+	sent        int64   // the highest revision in a response
 }
 
 // sendLock is a mutex that is held while a client does not read. A sync.Mutex would stop the clock of testing/synctest.
@@ -131,7 +131,7 @@ func (t *table) askProgress() {
 	defer t.mu.Unlock()
 	//mutant:replace t.call.reads.ServedRevision() t.sent watch-progress-behind-a-relayed-read
 	revision := t.call.reads.ServedRevision()
-	if t.feeds[fromProxy] == nil && t.hasWatcherAfter(revision) { // a proxy may have reached it
+	if t.feeds[fromProxy] == nil && t.latestStart.IsAfter(revision, t.starts) { // a proxy may have reached it
 		return
 	}
 	if len(t.watchers) > 0 {
@@ -142,15 +142,12 @@ func (t *table) askProgress() {
 
 // The caller of each method below holds mu.
 
-// hasWatcherAfter reports whether a watcher starts after a revision.
-func (t *table) hasWatcherAfter(revision int64) bool {
-	if t.startMax > revision { // otherwise each progress request would visit all watchers
-		t.startMax = 0
-		for _, w := range t.all {
-			t.startMax = max(t.startMax, w.request.Start)
+func (t *table) starts(yield func(int64) bool) {
+	for _, w := range t.all {
+		if !yield(w.request.Start) {
+			return
 		}
 	}
-	return t.startMax > revision
 }
 
 // primary returns the feed that responds to requests. A stalled store would start a new watcher in the past.
@@ -183,7 +180,8 @@ func (t *table) admit(w *watcher, revision int64) {
 	} else {
 		revision = max(revision, t.call.reads.ServedRevision()) // the proxy has not waited to catch up
 	}
-	t.watchers[w.id], t.startMax = w, max(t.startMax, w.request.Start)
+	t.watchers[w.id] = w
+	t.latestStart.Add(w.request.Start)
 	w.index, t.all = len(t.all), append(t.all, w)
 	for _, f := range t.feeds {
 		if f != nil && w.at[f.kind].id == 0 {
