@@ -23,20 +23,34 @@ const (
 )
 
 // ErrClosed is returned by a charge after Close. The call has finished, so the memory is not needed.
-var ErrClosed = errors.New("memory: the call has ended")
+var ErrClosed = errors.New("budget: the call has ended")
 
 // Account is the memory that one call holds. It is safe for concurrent use. A nil Account has no limit.
+//
+// A Budget has two pools: the main one, and a reserve from which only small accounts may take. An account takes bytes
+// from the pools, and the call then uses them. It may take more than it uses yet, so that a later charge cannot fail.
+// At all times:
+//
+//	0 <= used <= taken    and    0 <= ofReserve <= taken
+//
+// The main pool and the client's ledger count taken - ofReserve bytes for this account, and the reserve counts the
+// rest. For example, a small call while the main pool is full:
+//
+//	                 taken  used  ofReserve
+//	Take(1000)        1000  1000       1000   from the reserve
+//	Force(500)        1500  1500       1000   overdraws the main pool
+//	Close()              0     0          0   repays the reserve first
 type Account struct {
 	budget *Budget
 
 	client  atomic.Pointer[fair.Ledger] // changed only with the mutex held
-	scanned atomic.Int64
+	scanned atomic.Int64                // keys that the call has read, for the scan limit
 
 	mu        sync.Mutex
-	taken     int64 // bytes taken from the budget
-	used      int64 // at most taken; the difference is reserved for later charges
+	taken     int64 // bytes taken from the pools
+	used      int64 // bytes that the call has charged, and not given back
 	ofReserve int64 // the part of taken that is from Budget.reserve
-	closed    bool
+	closed    bool  // all is repaid, and charges fail with ErrClosed
 }
 
 // Open binds a zero account to its budget and its client, which may be nil. The caller must call Close.
@@ -92,7 +106,8 @@ func (a *Account) Close() {
 	a.used, a.closed = 0, true
 }
 
-// resize makes the account hold taken bytes of the budget, even if they are not free. The caller holds the mutex.
+// resize sets taken. Growth overdraws the main pool if need be. What the account no longer needs goes to the reserve
+// first, because small calls depend on that. The caller holds the mutex.
 func (a *Account) resize(taken int64) {
 	surplus := a.taken - taken
 	a.taken = taken

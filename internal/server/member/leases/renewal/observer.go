@@ -35,14 +35,26 @@ func (c *command) leaseID() (id int64, ok bool) {
 }
 
 // observer implements host.LogObserver. It passes commands to a Backlog when they are committed, and removes them
-// when they are applied. The shard owns it.
+// when they are applied. So a renewal can be confirmed while the applier is behind. The shard owns it.
+//
+// It divides the log at three indexes, applied <= committed <= last:
+//
+//	index     ... 10 | 11  12  13 | 14  15
+//	         applied | unapplied  | uncommitted     applied = 10, committed = 13, last = 15
+//
+// If 12 grants a lease and 15 revokes one, the Backlog has only the grant. Entries that the observer has not seen, such
+// as those from before the start or in a snapshot, may have done anything. Once such an entry is committed, it becomes
+// the Backlog's barrier, and renewals wait until it is applied.
 type observer struct {
 	backlog *Backlog
 
-	uncommitted, unapplied []*command // oldest first
-	last                   balsa.Index
-	unknown                balsa.Index // Invariant: it has seen every entry after unknown, up to last
-	committed, applied     balsa.Index
+	// uncommitted and unapplied are the commands that affect leases in those parts of the log, oldest first. The
+	// Backlog has those of unapplied.
+	uncommitted, unapplied []*command
+
+	last               balsa.Index // the end of the log
+	unknown            balsa.Index // it has seen every entry after this one; at most last
+	committed, applied balsa.Index // as of the last Advance
 }
 
 // Preview implements host.LogObserver. The entries from before the start count as unknown.
@@ -88,7 +100,8 @@ func (o *observer) skipTo(i balsa.Index) {
 	}
 }
 
-// Advance implements host.LogObserver.
+// Advance implements host.LogObserver. It moves the commands up to committed into the Backlog, and removes those up to
+// applied. One lock covers both and the barrier, or a renewal could miss a command that is neither there nor applied.
 func (o *observer) Advance(committed, applied balsa.Index) {
 	if committed == o.committed && applied == o.applied {
 		return
