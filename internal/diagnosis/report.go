@@ -73,7 +73,7 @@ type Report struct {
 	DiskTrouble string `json:"diskTrouble,omitzero"`
 	Behind      string `json:"behind,omitzero"`
 	Unsafe      string `json:"unsafe,omitzero"`
-	// Shutdown is set while it applies --shutdown-quorum-wait: see package shutdown.
+	// Shutdown is set while it applies --shutdown-quorum-wait: see internal/server/rpc/surveyor/safestop.go.
 	Shutdown string `json:"shutdown,omitzero"`
 	// Repaired are the times of the last day at which it has completed a repair, oldest first.
 	Repaired []time.Time `json:"repaired,omitzero"`

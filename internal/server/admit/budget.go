@@ -34,7 +34,7 @@ import (
 
 // A member stays below its memory limit in two ways.
 //
-// Each call charges what it allocates to its memory.Account, and is rejected if a charge does not fit into the budget.
+// Each call charges what it allocates to its budget.Account, and is rejected if a charge does not fit into the budget.
 // Package grpcmem charges headers, requests and responses; the store, the watches and the gateway charge the rest.
 //
 // Everything else is measured after each garbage collection: caches, connections, and a store in memory. It shrinks the

@@ -173,7 +173,7 @@ func IsDropped(err error) bool {
 }
 
 // MemoryLimitError returns the client's error for a call that this member's memory limit has rejected. Other members
-// recognize it in a canceled watch by rpcerr.ErrMemoryLimit, so the formatted text follows that one.
+// recognize it in a canceled watch by etcdapi.ErrMemoryLimit, so the formatted text follows that one.
 func MemoryLimitError(format string, args ...any) error {
 	text := ErrMemoryLimit.Error() + fmt.Sprintf(format, args...)
 	return &memoryLimitError{status.New(codes.ResourceExhausted, text)}

@@ -75,8 +75,9 @@ type Member struct {
 // New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for at
 // shutdown.
 func New(config Config, n part.Node, st part.Store, others part.Peers, start func(func())) *Member {
+	view := part.NewView(n, config.Replica)
 	s := &Member{
-		Base:        &part.Base{Setup: config.Setup, Node: n, Store: st, View: part.NewView(n, config.Replica), Peers: others},
+		Base:        &part.Base{Setup: config.Setup, Node: n, Store: st, View: view, Peers: others},
 		Config:      config,
 		Watches:     watch.NewHub(st),
 		WatchMemory: &admit.WatchMemory{},

@@ -22,7 +22,7 @@ func (s *Member) newBudget() *admit.Budget {
 	return admit.NewBudget(c)
 }
 
-// estimateMemory is membudget.Config.Estimate. It must not lock the store, or a stalled disk would stall the budget.
+// estimateMemory is admit.BudgetConfig.Estimate. It must not lock the store, or a stalled disk would stall the budget.
 func (s *Member) estimateMemory() int64 {
 	store := s.Store.Size()
 	if s.Config.OnDisk {

@@ -34,7 +34,7 @@ func (s *Interceptor) presumedUser(ctx context.Context) string {
 }
 
 // admitCall charges a call to its client, or returns why it is rejected. The request is nil for streaming RPCs. The
-// caller calls clientlimit.EndCall when the call has ended.
+// caller calls admit.EndCall when the call has ended.
 func (s *Interceptor) admitCall(
 	ctx context.Context, call *grpcmem.Call, method string, request any,
 ) (*admit.Client, error) {

@@ -59,7 +59,7 @@ func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 			if isLate { // or nothing would tell the operator why writes time out
 				s.budget.CountRefusal(admit.RejectedWrite, fair.Proposals, budget.Of(call).Client())
 			}
-			isStopped := err == rpctypes.ErrGRPCTimeout // see memory.Budget.RejectBacklog
+			isStopped := err == rpctypes.ErrGRPCTimeout // see budget.Budget.RejectBacklog
 			if etcdapi.IsShortOfMemory(err) || isLate || isStopped {
 				// interceptUnary counts and audits it
 				call.Rejected, err = s.budget.ClientErrorAs(admit.RejectedRequest, err), nil

@@ -19,7 +19,7 @@ type Pinned struct {
 
 // Pacing makes the reads of a Pinned wait for scan slots. The zero value never waits.
 type Pacing struct {
-	Call context.Context // has the call's memory.Account
+	Call context.Context // has the call's budget.Account
 	// IsLong makes the next read start with a wait. Otherwise its first keys are free.
 	IsLong bool
 	// Sends is as in fair.Scan.

@@ -14,7 +14,7 @@ func (s *Store) Range(r RangeRequest) (RangeResponse, error) {
 	return s.RangeContext(context.Background(), r)
 }
 
-// RangeContext is Range for a server request. If ctx has a memory.Account, the response is charged to it as it is
+// RangeContext is Range for a server request. If ctx has a budget.Account, the response is charged to it as it is
 // built, and the read fails when the budget is exhausted.
 func (s *Store) RangeContext(ctx context.Context, r RangeRequest) (RangeResponse, error) {
 	v, err := s.beginRange(&r)

@@ -60,7 +60,7 @@ type memberStatus struct {
 	failure   diagnosis.Failure // how far the query has come, if Error is set
 	detail    condition.Detail  // of Condition
 	version   string            // Balsa's; empty for etcd
-	warnings  []string          // see rpcerr.MetadataWarnings
+	warnings  []string          // see etcdapi.MetadataWarnings
 	survey    *diagnosis.Survey // nil unless it has sent one
 	isNoUser  bool              // the client's certificate or token names no user, and gets no survey
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet

@@ -61,7 +61,7 @@ type Call struct {
 type callKey struct{}
 
 // Begin admits the call whose headers grpc-go has just read. It is called from the tap handle, which returns the call
-// as the context. client may be nil. The error is a *memory.Error.
+// as the context. client may be nil. The error is a *budget.Error.
 func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class, client *fair.Ledger) (*Call, error) {
 	call := &Call{Context: ctx, conn: c, id: c.opening.stream, method: info.FullMethodName, class: class, open: true}
 	call.requests, call.responses = call.firstRequest[:0], call.firstResponse[:0]
@@ -115,7 +115,7 @@ func (c *Call) takeStream() (err error) {
 }
 
 // Assign is called by the handler once the client is authenticated. From then on the call is charged to that client,
-// unless it is nil. A long call waits up to memory.Wait for its fixed cost, and fails with a *memory.Error.
+// unless it is nil. A long call waits up to budget.Wait for its fixed cost, and fails with a *budget.Error.
 func (c *Call) Assign(client *fair.Ledger) error {
 	isOtherClient := client != nil && client != c.account.Client()
 	if isOtherClient {
@@ -154,7 +154,7 @@ func Of(ctx context.Context) *Call {
 	return c
 }
 
-// Value implements context.Context. It has the call's account for memory.Of.
+// Value implements context.Context. It has the call's account for budget.Of.
 func (c *Call) Value(key any) any {
 	switch key.(type) {
 	case budget.Key:

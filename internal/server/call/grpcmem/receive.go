@@ -193,7 +193,7 @@ func (c *Call) unqueue(r *request) {
 	}
 }
 
-// Receive is stream.RecvMsg once the request fits. If it does not, the error is a *memory.Error, and no status has been
+// Receive is stream.RecvMsg once the request fits. If it does not, the error is a *budget.Error, and no status has been
 // sent. The request stays charged until the next Receive returns, or until Leave.
 func (c *Call) Receive(stream grpc.ServerStream, into proto.Message) error {
 	if err := c.admit(); err != nil {

@@ -53,8 +53,8 @@ type Fields interface {
 	Append(b []byte) []byte
 }
 
-// Encode charges a response and encodes it, followed by more unless that is nil. It waits up to memory.Wait, and fails
-// with a *memory.Error.
+// Encode charges a response and encodes it, followed by more unless that is nil. It waits up to budget.Wait, and fails
+// with a *budget.Error.
 func (c *Call) Encode(m proto.Message, more Fields) (*Encoded, error) {
 	size := proto.Size(m)
 	if more != nil {

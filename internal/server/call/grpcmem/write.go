@@ -14,7 +14,7 @@ import (
 // the client continues.
 const stalledCopies = 4
 
-// write is the state of a large write, which waits for its turn and not just for memory.Wait. It is owned by the
+// write is the state of a large write, which waits for its turn and not just for budget.Wait. It is owned by the
 // goroutine of the handler.
 type write struct {
 	since         time.Time      // when it started to wait; zero for any other call

@@ -92,7 +92,7 @@ func (p *Pager) NextPartBytes() int64 {
 }
 
 // Read adds keys to out until the range ends, or until mayGrow rejects the bytes of another part. A nil mayGrow accepts
-// all. Read does not wait for memory, and may be called again after a *memory.Error.
+// all. Read does not wait for memory, and may be called again after a *budget.Error.
 func (p *Pager) Read(out *Response, mayGrow func(bytes int64) bool) (err error) {
 	for full := false; !p.Ended && !full && err == nil; {
 		full, err = p.readStep(out, mayGrow)

@@ -16,7 +16,7 @@ type Origin struct {
 	Member          uint64
 	Address         string // of the client
 	CertificateUser string // the common name, if the member accepts it as the client's user
-	WantsNote       bool   // the member's audit log needs what only the store can tell: see auditpolicy.Note
+	WantsNote       bool   // the member's audit log needs what only the store can tell: see audit.Note
 
 	// OwnsExpiry means that the member checks the expiry of the client's token, which a watcher may outlive.
 	OwnsExpiry bool

@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: internal/server/api/concurrencypb/concurrency.proto
+// source: internal/server/etcdapi/concurrencypb/concurrency.proto
 
 package concurrencypb
 
@@ -36,7 +36,7 @@ type ResponseHeader struct {
 
 func (x *ResponseHeader) Reset() {
 	*x = ResponseHeader{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[0]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -48,7 +48,7 @@ func (x *ResponseHeader) String() string {
 func (*ResponseHeader) ProtoMessage() {}
 
 func (x *ResponseHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[0]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -61,7 +61,7 @@ func (x *ResponseHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResponseHeader.ProtoReflect.Descriptor instead.
 func (*ResponseHeader) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{0}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *ResponseHeader) GetClusterId() uint64 {
@@ -106,7 +106,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[1]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -118,7 +118,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[1]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -131,7 +131,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{1}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -186,7 +186,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[2]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -198,7 +198,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[2]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -211,7 +211,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{2}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *LockRequest) GetName() []byte {
@@ -238,7 +238,7 @@ type LockResponse struct {
 
 func (x *LockResponse) Reset() {
 	*x = LockResponse{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[3]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +250,7 @@ func (x *LockResponse) String() string {
 func (*LockResponse) ProtoMessage() {}
 
 func (x *LockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[3]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +263,7 @@ func (x *LockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
 func (*LockResponse) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{3}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *LockResponse) GetHeader() *ResponseHeader {
@@ -289,7 +289,7 @@ type UnlockRequest struct {
 
 func (x *UnlockRequest) Reset() {
 	*x = UnlockRequest{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[4]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -301,7 +301,7 @@ func (x *UnlockRequest) String() string {
 func (*UnlockRequest) ProtoMessage() {}
 
 func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[4]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -314,7 +314,7 @@ func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
 func (*UnlockRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{4}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *UnlockRequest) GetKey() []byte {
@@ -333,7 +333,7 @@ type UnlockResponse struct {
 
 func (x *UnlockResponse) Reset() {
 	*x = UnlockResponse{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[5]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -345,7 +345,7 @@ func (x *UnlockResponse) String() string {
 func (*UnlockResponse) ProtoMessage() {}
 
 func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[5]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -358,7 +358,7 @@ func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockResponse.ProtoReflect.Descriptor instead.
 func (*UnlockResponse) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{5}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *UnlockResponse) GetHeader() *ResponseHeader {
@@ -379,7 +379,7 @@ type CampaignRequest struct {
 
 func (x *CampaignRequest) Reset() {
 	*x = CampaignRequest{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[6]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +391,7 @@ func (x *CampaignRequest) String() string {
 func (*CampaignRequest) ProtoMessage() {}
 
 func (x *CampaignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[6]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +404,7 @@ func (x *CampaignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CampaignRequest.ProtoReflect.Descriptor instead.
 func (*CampaignRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{6}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CampaignRequest) GetName() []byte {
@@ -438,7 +438,7 @@ type CampaignResponse struct {
 
 func (x *CampaignResponse) Reset() {
 	*x = CampaignResponse{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[7]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +450,7 @@ func (x *CampaignResponse) String() string {
 func (*CampaignResponse) ProtoMessage() {}
 
 func (x *CampaignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[7]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +463,7 @@ func (x *CampaignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CampaignResponse.ProtoReflect.Descriptor instead.
 func (*CampaignResponse) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{7}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CampaignResponse) GetHeader() *ResponseHeader {
@@ -493,7 +493,7 @@ type LeaderKey struct {
 
 func (x *LeaderKey) Reset() {
 	*x = LeaderKey{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[8]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +505,7 @@ func (x *LeaderKey) String() string {
 func (*LeaderKey) ProtoMessage() {}
 
 func (x *LeaderKey) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[8]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +518,7 @@ func (x *LeaderKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderKey.ProtoReflect.Descriptor instead.
 func (*LeaderKey) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{8}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LeaderKey) GetName() []byte {
@@ -558,7 +558,7 @@ type LeaderRequest struct {
 
 func (x *LeaderRequest) Reset() {
 	*x = LeaderRequest{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[9]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -570,7 +570,7 @@ func (x *LeaderRequest) String() string {
 func (*LeaderRequest) ProtoMessage() {}
 
 func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[9]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -583,7 +583,7 @@ func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderRequest.ProtoReflect.Descriptor instead.
 func (*LeaderRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{9}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LeaderRequest) GetName() []byte {
@@ -603,7 +603,7 @@ type LeaderResponse struct {
 
 func (x *LeaderResponse) Reset() {
 	*x = LeaderResponse{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[10]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +615,7 @@ func (x *LeaderResponse) String() string {
 func (*LeaderResponse) ProtoMessage() {}
 
 func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[10]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +628,7 @@ func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderResponse.ProtoReflect.Descriptor instead.
 func (*LeaderResponse) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{10}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LeaderResponse) GetHeader() *ResponseHeader {
@@ -654,7 +654,7 @@ type ResignRequest struct {
 
 func (x *ResignRequest) Reset() {
 	*x = ResignRequest{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[11]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +666,7 @@ func (x *ResignRequest) String() string {
 func (*ResignRequest) ProtoMessage() {}
 
 func (x *ResignRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[11]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +679,7 @@ func (x *ResignRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResignRequest.ProtoReflect.Descriptor instead.
 func (*ResignRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{11}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResignRequest) GetLeader() *LeaderKey {
@@ -698,7 +698,7 @@ type ResignResponse struct {
 
 func (x *ResignResponse) Reset() {
 	*x = ResignResponse{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[12]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +710,7 @@ func (x *ResignResponse) String() string {
 func (*ResignResponse) ProtoMessage() {}
 
 func (x *ResignResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[12]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +723,7 @@ func (x *ResignResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResignResponse.ProtoReflect.Descriptor instead.
 func (*ResignResponse) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{12}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResignResponse) GetHeader() *ResponseHeader {
@@ -743,7 +743,7 @@ type ProclaimRequest struct {
 
 func (x *ProclaimRequest) Reset() {
 	*x = ProclaimRequest{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[13]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +755,7 @@ func (x *ProclaimRequest) String() string {
 func (*ProclaimRequest) ProtoMessage() {}
 
 func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[13]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +768,7 @@ func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimRequest.ProtoReflect.Descriptor instead.
 func (*ProclaimRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{13}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProclaimRequest) GetLeader() *LeaderKey {
@@ -794,7 +794,7 @@ type ProclaimResponse struct {
 
 func (x *ProclaimResponse) Reset() {
 	*x = ProclaimResponse{}
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[14]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +806,7 @@ func (x *ProclaimResponse) String() string {
 func (*ProclaimResponse) ProtoMessage() {}
 
 func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_concurrencypb_concurrency_proto_msgTypes[14]
+	mi := &file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +819,7 @@ func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimResponse.ProtoReflect.Descriptor instead.
 func (*ProclaimResponse) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP(), []int{14}
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ProclaimResponse) GetHeader() *ResponseHeader {
@@ -829,11 +829,11 @@ func (x *ProclaimResponse) GetHeader() *ResponseHeader {
 	return nil
 }
 
-var File_internal_server_api_concurrencypb_concurrency_proto protoreflect.FileDescriptor
+var File_internal_server_etcdapi_concurrencypb_concurrency_proto protoreflect.FileDescriptor
 
-const file_internal_server_api_concurrencypb_concurrency_proto_rawDesc = "" +
+const file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDesc = "" +
 	"\n" +
-	"3internal/server/api/concurrencypb/concurrency.proto\x12\x11balsa.concurrency\"\x85\x01\n" +
+	"7internal/server/etcdapi/concurrencypb/concurrency.proto\x12\x11balsa.concurrency\"\x85\x01\n" +
 	"\x0eResponseHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterId\x12\x1b\n" +
@@ -882,22 +882,22 @@ const file_internal_server_api_concurrencypb_concurrency_proto_rawDesc = "" +
 	"\x06leader\x18\x01 \x01(\v2\x1c.balsa.concurrency.LeaderKeyR\x06leader\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"M\n" +
 	"\x10ProclaimResponse\x129\n" +
-	"\x06header\x18\x01 \x01(\v2!.balsa.concurrency.ResponseHeaderR\x06headerB?Z=github.com/balsa-raft/balsa/internal/server/api/concurrencypbb\x06proto3"
+	"\x06header\x18\x01 \x01(\v2!.balsa.concurrency.ResponseHeaderR\x06headerBCZAgithub.com/balsa-raft/balsa/internal/server/etcdapi/concurrencypbb\x06proto3"
 
 var (
-	file_internal_server_api_concurrencypb_concurrency_proto_rawDescOnce sync.Once
-	file_internal_server_api_concurrencypb_concurrency_proto_rawDescData []byte
+	file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescOnce sync.Once
+	file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescData []byte
 )
 
-func file_internal_server_api_concurrencypb_concurrency_proto_rawDescGZIP() []byte {
-	file_internal_server_api_concurrencypb_concurrency_proto_rawDescOnce.Do(func() {
-		file_internal_server_api_concurrencypb_concurrency_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_server_api_concurrencypb_concurrency_proto_rawDesc), len(file_internal_server_api_concurrencypb_concurrency_proto_rawDesc)))
+func file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescGZIP() []byte {
+	file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescOnce.Do(func() {
+		file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDesc), len(file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDesc)))
 	})
-	return file_internal_server_api_concurrencypb_concurrency_proto_rawDescData
+	return file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDescData
 }
 
-var file_internal_server_api_concurrencypb_concurrency_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
-var file_internal_server_api_concurrencypb_concurrency_proto_goTypes = []any{
+var file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_internal_server_etcdapi_concurrencypb_concurrency_proto_goTypes = []any{
 	(*ResponseHeader)(nil),   // 0: balsa.concurrency.ResponseHeader
 	(*KeyValue)(nil),         // 1: balsa.concurrency.KeyValue
 	(*LockRequest)(nil),      // 2: balsa.concurrency.LockRequest
@@ -914,7 +914,7 @@ var file_internal_server_api_concurrencypb_concurrency_proto_goTypes = []any{
 	(*ProclaimRequest)(nil),  // 13: balsa.concurrency.ProclaimRequest
 	(*ProclaimResponse)(nil), // 14: balsa.concurrency.ProclaimResponse
 }
-var file_internal_server_api_concurrencypb_concurrency_proto_depIdxs = []int32{
+var file_internal_server_etcdapi_concurrencypb_concurrency_proto_depIdxs = []int32{
 	0,  // 0: balsa.concurrency.LockResponse.header:type_name -> balsa.concurrency.ResponseHeader
 	0,  // 1: balsa.concurrency.UnlockResponse.header:type_name -> balsa.concurrency.ResponseHeader
 	0,  // 2: balsa.concurrency.CampaignResponse.header:type_name -> balsa.concurrency.ResponseHeader
@@ -932,26 +932,26 @@ var file_internal_server_api_concurrencypb_concurrency_proto_depIdxs = []int32{
 	0,  // [0:10] is the sub-list for field type_name
 }
 
-func init() { file_internal_server_api_concurrencypb_concurrency_proto_init() }
-func file_internal_server_api_concurrencypb_concurrency_proto_init() {
-	if File_internal_server_api_concurrencypb_concurrency_proto != nil {
+func init() { file_internal_server_etcdapi_concurrencypb_concurrency_proto_init() }
+func file_internal_server_etcdapi_concurrencypb_concurrency_proto_init() {
+	if File_internal_server_etcdapi_concurrencypb_concurrency_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_server_api_concurrencypb_concurrency_proto_rawDesc), len(file_internal_server_api_concurrencypb_concurrency_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDesc), len(file_internal_server_etcdapi_concurrencypb_concurrency_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_internal_server_api_concurrencypb_concurrency_proto_goTypes,
-		DependencyIndexes: file_internal_server_api_concurrencypb_concurrency_proto_depIdxs,
-		MessageInfos:      file_internal_server_api_concurrencypb_concurrency_proto_msgTypes,
+		GoTypes:           file_internal_server_etcdapi_concurrencypb_concurrency_proto_goTypes,
+		DependencyIndexes: file_internal_server_etcdapi_concurrencypb_concurrency_proto_depIdxs,
+		MessageInfos:      file_internal_server_etcdapi_concurrencypb_concurrency_proto_msgTypes,
 	}.Build()
-	File_internal_server_api_concurrencypb_concurrency_proto = out.File
-	file_internal_server_api_concurrencypb_concurrency_proto_goTypes = nil
-	file_internal_server_api_concurrencypb_concurrency_proto_depIdxs = nil
+	File_internal_server_etcdapi_concurrencypb_concurrency_proto = out.File
+	file_internal_server_etcdapi_concurrencypb_concurrency_proto_goTypes = nil
+	file_internal_server_etcdapi_concurrencypb_concurrency_proto_depIdxs = nil
 }

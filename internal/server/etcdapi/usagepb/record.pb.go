@@ -4,7 +4,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: internal/server/api/usagepb/record.proto
+// source: internal/server/etcdapi/usagepb/record.proto
 
 package usagepb
 
@@ -33,7 +33,7 @@ type RecordQuestion struct {
 
 func (x *RecordQuestion) Reset() {
 	*x = RecordQuestion{}
-	mi := &file_internal_server_api_usagepb_record_proto_msgTypes[0]
+	mi := &file_internal_server_etcdapi_usagepb_record_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +45,7 @@ func (x *RecordQuestion) String() string {
 func (*RecordQuestion) ProtoMessage() {}
 
 func (x *RecordQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_record_proto_msgTypes[0]
+	mi := &file_internal_server_etcdapi_usagepb_record_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +58,7 @@ func (x *RecordQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordQuestion.ProtoReflect.Descriptor instead.
 func (*RecordQuestion) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_record_proto_rawDescGZIP(), []int{0}
+	return file_internal_server_etcdapi_usagepb_record_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *RecordQuestion) GetNoValues() bool {
@@ -84,7 +84,7 @@ type RecordAnswer struct {
 
 func (x *RecordAnswer) Reset() {
 	*x = RecordAnswer{}
-	mi := &file_internal_server_api_usagepb_record_proto_msgTypes[1]
+	mi := &file_internal_server_etcdapi_usagepb_record_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -96,7 +96,7 @@ func (x *RecordAnswer) String() string {
 func (*RecordAnswer) ProtoMessage() {}
 
 func (x *RecordAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_record_proto_msgTypes[1]
+	mi := &file_internal_server_etcdapi_usagepb_record_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -109,7 +109,7 @@ func (x *RecordAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAnswer.ProtoReflect.Descriptor instead.
 func (*RecordAnswer) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_record_proto_rawDescGZIP(), []int{1}
+	return file_internal_server_etcdapi_usagepb_record_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *RecordAnswer) GetData() []byte {
@@ -119,11 +119,11 @@ func (x *RecordAnswer) GetData() []byte {
 	return nil
 }
 
-var File_internal_server_api_usagepb_record_proto protoreflect.FileDescriptor
+var File_internal_server_etcdapi_usagepb_record_proto protoreflect.FileDescriptor
 
-const file_internal_server_api_usagepb_record_proto_rawDesc = "" +
+const file_internal_server_etcdapi_usagepb_record_proto_rawDesc = "" +
 	"\n" +
-	"(internal/server/api/usagepb/record.proto\x12\vbalsa.usage\"L\n" +
+	",internal/server/etcdapi/usagepb/record.proto\x12\vbalsa.usage\"L\n" +
 	"\x0eRecordQuestion\x12\x1b\n" +
 	"\tno_values\x18\x01 \x01(\bR\bnoValues\x12\x1d\n" +
 	"\n" +
@@ -131,26 +131,26 @@ const file_internal_server_api_usagepb_record_proto_rawDesc = "" +
 	"\fRecordAnswer\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data2N\n" +
 	"\bRecorder\x12B\n" +
-	"\x06Record\x12\x1b.balsa.usage.RecordQuestion\x1a\x19.balsa.usage.RecordAnswer0\x01B9Z7github.com/balsa-raft/balsa/internal/server/api/usagepbb\x06proto3"
+	"\x06Record\x12\x1b.balsa.usage.RecordQuestion\x1a\x19.balsa.usage.RecordAnswer0\x01B=Z;github.com/balsa-raft/balsa/internal/server/etcdapi/usagepbb\x06proto3"
 
 var (
-	file_internal_server_api_usagepb_record_proto_rawDescOnce sync.Once
-	file_internal_server_api_usagepb_record_proto_rawDescData []byte
+	file_internal_server_etcdapi_usagepb_record_proto_rawDescOnce sync.Once
+	file_internal_server_etcdapi_usagepb_record_proto_rawDescData []byte
 )
 
-func file_internal_server_api_usagepb_record_proto_rawDescGZIP() []byte {
-	file_internal_server_api_usagepb_record_proto_rawDescOnce.Do(func() {
-		file_internal_server_api_usagepb_record_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_server_api_usagepb_record_proto_rawDesc), len(file_internal_server_api_usagepb_record_proto_rawDesc)))
+func file_internal_server_etcdapi_usagepb_record_proto_rawDescGZIP() []byte {
+	file_internal_server_etcdapi_usagepb_record_proto_rawDescOnce.Do(func() {
+		file_internal_server_etcdapi_usagepb_record_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_server_etcdapi_usagepb_record_proto_rawDesc), len(file_internal_server_etcdapi_usagepb_record_proto_rawDesc)))
 	})
-	return file_internal_server_api_usagepb_record_proto_rawDescData
+	return file_internal_server_etcdapi_usagepb_record_proto_rawDescData
 }
 
-var file_internal_server_api_usagepb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
-var file_internal_server_api_usagepb_record_proto_goTypes = []any{
+var file_internal_server_etcdapi_usagepb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_internal_server_etcdapi_usagepb_record_proto_goTypes = []any{
 	(*RecordQuestion)(nil), // 0: balsa.usage.RecordQuestion
 	(*RecordAnswer)(nil),   // 1: balsa.usage.RecordAnswer
 }
-var file_internal_server_api_usagepb_record_proto_depIdxs = []int32{
+var file_internal_server_etcdapi_usagepb_record_proto_depIdxs = []int32{
 	0, // 0: balsa.usage.Recorder.Record:input_type -> balsa.usage.RecordQuestion
 	1, // 1: balsa.usage.Recorder.Record:output_type -> balsa.usage.RecordAnswer
 	1, // [1:2] is the sub-list for method output_type
@@ -160,26 +160,26 @@ var file_internal_server_api_usagepb_record_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for field type_name
 }
 
-func init() { file_internal_server_api_usagepb_record_proto_init() }
-func file_internal_server_api_usagepb_record_proto_init() {
-	if File_internal_server_api_usagepb_record_proto != nil {
+func init() { file_internal_server_etcdapi_usagepb_record_proto_init() }
+func file_internal_server_etcdapi_usagepb_record_proto_init() {
+	if File_internal_server_etcdapi_usagepb_record_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_server_api_usagepb_record_proto_rawDesc), len(file_internal_server_api_usagepb_record_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_server_etcdapi_usagepb_record_proto_rawDesc), len(file_internal_server_etcdapi_usagepb_record_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_internal_server_api_usagepb_record_proto_goTypes,
-		DependencyIndexes: file_internal_server_api_usagepb_record_proto_depIdxs,
-		MessageInfos:      file_internal_server_api_usagepb_record_proto_msgTypes,
+		GoTypes:           file_internal_server_etcdapi_usagepb_record_proto_goTypes,
+		DependencyIndexes: file_internal_server_etcdapi_usagepb_record_proto_depIdxs,
+		MessageInfos:      file_internal_server_etcdapi_usagepb_record_proto_msgTypes,
 	}.Build()
-	File_internal_server_api_usagepb_record_proto = out.File
-	file_internal_server_api_usagepb_record_proto_goTypes = nil
-	file_internal_server_api_usagepb_record_proto_depIdxs = nil
+	File_internal_server_etcdapi_usagepb_record_proto = out.File
+	file_internal_server_etcdapi_usagepb_record_proto_goTypes = nil
+	file_internal_server_etcdapi_usagepb_record_proto_depIdxs = nil
 }

@@ -4,7 +4,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: internal/server/api/usagepb/usage.proto
+// source: internal/server/etcdapi/usagepb/usage.proto
 
 package usagepb
 
@@ -35,7 +35,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[0]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +47,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[0]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +60,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{0}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Question) GetPrefix() []byte {
@@ -104,7 +104,7 @@ type Prefix struct {
 
 func (x *Prefix) Reset() {
 	*x = Prefix{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[1]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -116,7 +116,7 @@ func (x *Prefix) String() string {
 func (*Prefix) ProtoMessage() {}
 
 func (x *Prefix) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[1]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -129,7 +129,7 @@ func (x *Prefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prefix.ProtoReflect.Descriptor instead.
 func (*Prefix) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{1}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Prefix) GetPrefix() []byte {
@@ -206,7 +206,7 @@ type SpaceAnswer struct {
 
 func (x *SpaceAnswer) Reset() {
 	*x = SpaceAnswer{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[2]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -218,7 +218,7 @@ func (x *SpaceAnswer) String() string {
 func (*SpaceAnswer) ProtoMessage() {}
 
 func (x *SpaceAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[2]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -231,7 +231,7 @@ func (x *SpaceAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceAnswer.ProtoReflect.Descriptor instead.
 func (*SpaceAnswer) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{2}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SpaceAnswer) GetPrefixes() []*Prefix {
@@ -261,7 +261,7 @@ type RequestsAnswer struct {
 
 func (x *RequestsAnswer) Reset() {
 	*x = RequestsAnswer{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[3]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -273,7 +273,7 @@ func (x *RequestsAnswer) String() string {
 func (*RequestsAnswer) ProtoMessage() {}
 
 func (x *RequestsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[3]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -286,7 +286,7 @@ func (x *RequestsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestsAnswer.ProtoReflect.Descriptor instead.
 func (*RequestsAnswer) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{3}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RequestsAnswer) GetPrefixes() []*Prefix {
@@ -342,7 +342,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[4]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +354,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[4]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +367,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{4}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Client) GetName() string {
@@ -442,7 +442,7 @@ type SlowRequest struct {
 
 func (x *SlowRequest) Reset() {
 	*x = SlowRequest{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[5]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +454,7 @@ func (x *SlowRequest) String() string {
 func (*SlowRequest) ProtoMessage() {}
 
 func (x *SlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[5]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +467,7 @@ func (x *SlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowRequest.ProtoReflect.Descriptor instead.
 func (*SlowRequest) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{5}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SlowRequest) GetEndedUnixMs() int64 {
@@ -534,7 +534,7 @@ type MembersQuestion struct {
 
 func (x *MembersQuestion) Reset() {
 	*x = MembersQuestion{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[6]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +546,7 @@ func (x *MembersQuestion) String() string {
 func (*MembersQuestion) ProtoMessage() {}
 
 func (x *MembersQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[6]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +559,7 @@ func (x *MembersQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersQuestion.ProtoReflect.Descriptor instead.
 func (*MembersQuestion) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{6}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{6}
 }
 
 type MembersAnswer struct {
@@ -573,7 +573,7 @@ type MembersAnswer struct {
 
 func (x *MembersAnswer) Reset() {
 	*x = MembersAnswer{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[7]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +585,7 @@ func (x *MembersAnswer) String() string {
 func (*MembersAnswer) ProtoMessage() {}
 
 func (x *MembersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[7]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +598,7 @@ func (x *MembersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersAnswer.ProtoReflect.Descriptor instead.
 func (*MembersAnswer) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{7}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MembersAnswer) GetAsked() uint64 {
@@ -632,7 +632,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[8]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +644,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[8]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +657,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{8}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Alarm) GetMemberId() uint64 {
@@ -707,7 +707,7 @@ type MemberState struct {
 
 func (x *MemberState) Reset() {
 	*x = MemberState{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[9]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +719,7 @@ func (x *MemberState) String() string {
 func (*MemberState) ProtoMessage() {}
 
 func (x *MemberState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[9]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +732,7 @@ func (x *MemberState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberState.ProtoReflect.Descriptor instead.
 func (*MemberState) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{9}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemberState) GetId() uint64 {
@@ -909,7 +909,7 @@ type Took struct {
 
 func (x *Took) Reset() {
 	*x = Took{}
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[10]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +921,7 @@ func (x *Took) String() string {
 func (*Took) ProtoMessage() {}
 
 func (x *Took) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_server_api_usagepb_usage_proto_msgTypes[10]
+	mi := &file_internal_server_etcdapi_usagepb_usage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +934,7 @@ func (x *Took) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Took.ProtoReflect.Descriptor instead.
 func (*Took) Descriptor() ([]byte, []int) {
-	return file_internal_server_api_usagepb_usage_proto_rawDescGZIP(), []int{10}
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Took) GetStep() string {
@@ -965,11 +965,11 @@ func (x *Took) GetSeconds() float64 {
 	return 0
 }
 
-var File_internal_server_api_usagepb_usage_proto protoreflect.FileDescriptor
+var File_internal_server_etcdapi_usagepb_usage_proto protoreflect.FileDescriptor
 
-const file_internal_server_api_usagepb_usage_proto_rawDesc = "" +
+const file_internal_server_etcdapi_usagepb_usage_proto_rawDesc = "" +
 	"\n" +
-	"'internal/server/api/usagepb/usage.proto\x12\vbalsa.usage\"V\n" +
+	"+internal/server/etcdapi/usagepb/usage.proto\x12\vbalsa.usage\"V\n" +
 	"\bQuestion\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1c\n" +
 	"\tseparator\x18\x02 \x01(\tR\tseparator\x12\x14\n" +
@@ -1057,22 +1057,22 @@ const file_internal_server_api_usagepb_usage_proto_rawDesc = "" +
 	"\x05Usage\x128\n" +
 	"\x05Space\x12\x15.balsa.usage.Question\x1a\x18.balsa.usage.SpaceAnswer\x12>\n" +
 	"\bRequests\x12\x15.balsa.usage.Question\x1a\x1b.balsa.usage.RequestsAnswer\x12C\n" +
-	"\aMembers\x12\x1c.balsa.usage.MembersQuestion\x1a\x1a.balsa.usage.MembersAnswerB9Z7github.com/balsa-raft/balsa/internal/server/api/usagepbb\x06proto3"
+	"\aMembers\x12\x1c.balsa.usage.MembersQuestion\x1a\x1a.balsa.usage.MembersAnswerB=Z;github.com/balsa-raft/balsa/internal/server/etcdapi/usagepbb\x06proto3"
 
 var (
-	file_internal_server_api_usagepb_usage_proto_rawDescOnce sync.Once
-	file_internal_server_api_usagepb_usage_proto_rawDescData []byte
+	file_internal_server_etcdapi_usagepb_usage_proto_rawDescOnce sync.Once
+	file_internal_server_etcdapi_usagepb_usage_proto_rawDescData []byte
 )
 
-func file_internal_server_api_usagepb_usage_proto_rawDescGZIP() []byte {
-	file_internal_server_api_usagepb_usage_proto_rawDescOnce.Do(func() {
-		file_internal_server_api_usagepb_usage_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_server_api_usagepb_usage_proto_rawDesc), len(file_internal_server_api_usagepb_usage_proto_rawDesc)))
+func file_internal_server_etcdapi_usagepb_usage_proto_rawDescGZIP() []byte {
+	file_internal_server_etcdapi_usagepb_usage_proto_rawDescOnce.Do(func() {
+		file_internal_server_etcdapi_usagepb_usage_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_internal_server_etcdapi_usagepb_usage_proto_rawDesc), len(file_internal_server_etcdapi_usagepb_usage_proto_rawDesc)))
 	})
-	return file_internal_server_api_usagepb_usage_proto_rawDescData
+	return file_internal_server_etcdapi_usagepb_usage_proto_rawDescData
 }
 
-var file_internal_server_api_usagepb_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
-var file_internal_server_api_usagepb_usage_proto_goTypes = []any{
+var file_internal_server_etcdapi_usagepb_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_internal_server_etcdapi_usagepb_usage_proto_goTypes = []any{
 	(*Question)(nil),        // 0: balsa.usage.Question
 	(*Prefix)(nil),          // 1: balsa.usage.Prefix
 	(*SpaceAnswer)(nil),     // 2: balsa.usage.SpaceAnswer
@@ -1085,7 +1085,7 @@ var file_internal_server_api_usagepb_usage_proto_goTypes = []any{
 	(*MemberState)(nil),     // 9: balsa.usage.MemberState
 	(*Took)(nil),            // 10: balsa.usage.Took
 }
-var file_internal_server_api_usagepb_usage_proto_depIdxs = []int32{
+var file_internal_server_etcdapi_usagepb_usage_proto_depIdxs = []int32{
 	1,  // 0: balsa.usage.SpaceAnswer.prefixes:type_name -> balsa.usage.Prefix
 	1,  // 1: balsa.usage.RequestsAnswer.prefixes:type_name -> balsa.usage.Prefix
 	5,  // 2: balsa.usage.RequestsAnswer.slow:type_name -> balsa.usage.SlowRequest
@@ -1106,26 +1106,26 @@ var file_internal_server_api_usagepb_usage_proto_depIdxs = []int32{
 	0,  // [0:7] is the sub-list for field type_name
 }
 
-func init() { file_internal_server_api_usagepb_usage_proto_init() }
-func file_internal_server_api_usagepb_usage_proto_init() {
-	if File_internal_server_api_usagepb_usage_proto != nil {
+func init() { file_internal_server_etcdapi_usagepb_usage_proto_init() }
+func file_internal_server_etcdapi_usagepb_usage_proto_init() {
+	if File_internal_server_etcdapi_usagepb_usage_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_server_api_usagepb_usage_proto_rawDesc), len(file_internal_server_api_usagepb_usage_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_server_etcdapi_usagepb_usage_proto_rawDesc), len(file_internal_server_etcdapi_usagepb_usage_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_internal_server_api_usagepb_usage_proto_goTypes,
-		DependencyIndexes: file_internal_server_api_usagepb_usage_proto_depIdxs,
-		MessageInfos:      file_internal_server_api_usagepb_usage_proto_msgTypes,
+		GoTypes:           file_internal_server_etcdapi_usagepb_usage_proto_goTypes,
+		DependencyIndexes: file_internal_server_etcdapi_usagepb_usage_proto_depIdxs,
+		MessageInfos:      file_internal_server_etcdapi_usagepb_usage_proto_msgTypes,
 	}.Build()
-	File_internal_server_api_usagepb_usage_proto = out.File
-	file_internal_server_api_usagepb_usage_proto_goTypes = nil
-	file_internal_server_api_usagepb_usage_proto_depIdxs = nil
+	File_internal_server_etcdapi_usagepb_usage_proto = out.File
+	file_internal_server_etcdapi_usagepb_usage_proto_goTypes = nil
+	file_internal_server_etcdapi_usagepb_usage_proto_depIdxs = nil
 }

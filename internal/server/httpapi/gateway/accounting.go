@@ -278,7 +278,7 @@ func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	charge := func() error { return c.account.Await(c.ctx, bytes-arrived) }
 	err := admit.AwaitResponse(c.ctx, c.streams || c.writes, charge)
 	if err != nil {
-		if err = c.gateway.budget.ClientError(err); c.writes { // see responses.Reserver.Dropped
+		if err = c.gateway.budget.ClientError(err); c.writes { // see admit.Reserver.Dropped
 			err = status.Errorf(codes.Unavailable, "%s: the write was applied, but its response was dropped: %s",
 				rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeout), status.Convert(err).Message())
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// Each member enforces a limit for its store and one for its disk (see package resources). It rejects a write that does
+// Each member enforces a limit for its store and one for its disk (see package platform). It rejects a write that does
 // not fit before proposing it, and raises the NOSPACE alarm. Then every member rejects writes that grow the store;
 // otherwise members with more space would still fill this one. Feature level 1 has no alarms, so there each
 // member enforces only its own limit.

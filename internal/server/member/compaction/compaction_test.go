@@ -62,7 +62,8 @@ func TestCompactorsOfACluster(t *testing.T) {
 		interval := newCompactor(&settings.Settings{CompactionPeriod: period}).interval()
 		var members [3]*compacting
 		startMember := func(i int, now time.Duration) {
-			members[i] = &compacting{compactor: newCompactor(&settings.Settings{CompactionPeriod: period}), started: now, next: now}
+			c := newCompactor(&settings.Settings{CompactionPeriod: period})
+			members[i] = &compacting{compactor: c, started: now, next: now}
 		}
 		for i := range members {
 			startMember(i, 0)

@@ -23,7 +23,7 @@ const (
 	metadataResponseBytes = "balsa-proxy-response-bytes"
 	// metadataUser in the trailer, and in the header of a stream, is the authenticated user.
 	metadataUser = "balsa-proxy-user-bin"
-	// metadataNote in the trailer is the auditpolicy.Note as JSON. A status without it does not come from a handler.
+	// metadataNote in the trailer is the audit.Note as JSON. A status without it does not come from a handler.
 	metadataNote = "balsa-proxy-note-bin"
 	// metadataIndex and metadataRevision in the trailer are a reads.Position.
 	metadataIndex, metadataRevision = "balsa-proxy-index", "balsa-proxy-revision"
@@ -61,7 +61,7 @@ func (r *Reply) NoteRelayed(f *Forwarder) {
 	})
 }
 
-// WantsNote reports whether the audit log of this member, or of the origin, needs the call's auditpolicy.Note.
+// WantsNote reports whether the audit log of this member, or of the origin, needs the call's audit.Note.
 func WantsNote(ctx context.Context, local *audit.Auditor) bool {
 	if origin, _ := rpcinfo.OriginOf(ctx); origin.WantsNote {
 		return true

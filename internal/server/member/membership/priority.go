@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
-// updatePriority serves a MemberUpdate that has priority.Metadata.
+// updatePriority serves a MemberUpdate that has etcdapi.MetadataPriority.
 func (s *Manager) updatePriority(ctx context.Context, r *pb.MemberUpdateRequest, text string) error {
 	wanted, err := etcdapi.ParsePriority(text)
 	switch {

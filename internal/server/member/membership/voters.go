@@ -30,7 +30,7 @@ var (
 		`another command or because a voter did not keep up: run "balsa doctor", and try again`)
 )
 
-// SetVoters serves a MemberUpdate that has replica.MetadataVoters. It returns once one of those voters leads.
+// SetVoters serves a MemberUpdate that has etcdapi.MetadataVoters. It returns once one of those voters leads.
 func (s *Manager) SetVoters(ctx context.Context, r *pb.MemberUpdateRequest, list string, survey Surveyor) error {
 	voters, err := parseVoters(list)
 	if err != nil {

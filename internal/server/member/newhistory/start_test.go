@@ -83,7 +83,8 @@ func TestFailedStartKeepsTheRecord(t *testing.T) {
 	for _, m := range []*fixedMember{{raftErr: failure}, {cmdErr: failure}} {
 		s := m.starter(t, forced)
 		err := s.Start(t.Context())
-		if left, _ := datadir.Inspect(s.Files(), s.MemberDir); !errors.Is(err, failure) || left.Force != forced || !s.IsDue() {
+		left, _ := datadir.Inspect(s.Files(), s.MemberDir)
+		if !errors.Is(err, failure) || left.Force != forced || !s.IsDue() {
 			t.Errorf("got %v, and the record %+v", err, left.Force)
 		}
 	}

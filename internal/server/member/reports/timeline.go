@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/metrics/timeline"
 )
 
-// RecordTimeline feeds the Timeline until ctx is done or the node stops. It returns once the timeline is written, or the write
-// has timed out. start runs a goroutine that the caller waits for at shutdown.
+// RecordTimeline feeds the Timeline until ctx is done or the node stops. It returns once the timeline is written, or
+// the write has timed out. start runs a goroutine that the caller waits for at shutdown.
 func (s *Reporter) RecordTimeline(
 	ctx context.Context, node part.EventSource, start func(func()), ready <-chan struct{},
 ) {
