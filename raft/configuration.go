@@ -28,7 +28,8 @@ func (s Suffrage) String() string {
 	return [...]string{"non-member", "learner", "voter"}[s]
 }
 
-// Member is a server's record in a configuration.
+// Member is a server's record in a configuration. It has three roles, because a configuration also describes the change
+// that is in progress: see [Configuration] for an example.
 type Member struct {
 	ID NodeID
 	// Address is the server's host:port. It can change. The core does not use it.
@@ -36,26 +37,47 @@ type Member struct {
 	// Incarnation is the ID of the server's data directory. It is zero until a leader has recorded it. A server with
 	// the same ID but another incarnation has lost acknowledged state, and must not participate.
 	Incarnation uint64
-	Suffrage    Suffrage // in the configuration; in its new half while it is joint
-	Old         Suffrage // in the old half of a joint configuration, else NonMember
-	Target      Suffrage // after the change in progress; equal to Suffrage if there is none
+	// Suffrage is the server's role now. In a joint configuration it is the role in the new half, and NonMember for a
+	// server that is leaving. In any other it is Learner or Voter.
+	Suffrage Suffrage
+	// Old is the role in the old half of a joint configuration, where it is Learner or Voter. In any other it is
+	// NonMember.
+	Old Suffrage
+	// Target is the role after the change in progress, and equals Suffrage if there is none. It counts in no election
+	// and no commit.
+	Target Suffrage
 	// Priority: a leader transfers leadership to a voter of a higher priority.
 	Priority uint8
 	// Name and Data are defined by the application: see labels.go.
 	Name, Data string
 }
 
-// Configuration is the membership of a group (ch. 4). A change goes through up to three configurations:
+// Configuration is the membership of a group (ch. 4). It also holds the change that is in progress, so that any leader
+// can complete that from its log alone. Each step of a change is one log entry. This change replaces voter 3 with the
+// new server 4, in the notation of [Configuration.String]:
 //
-//	at rest   voters, learners
-//	pending   new servers are learners, and catch up; Target says what is to come
-//	joint     the old and the new voters; a majority of each set has to agree (§4.3)
-//	at rest   the new set
+//	                                                             member 3                  member 4
+//	state    thesis     configuration                      Old    Suffrage  Target   Old      Suffrage  Target
+//	at rest  C_old      (1 2 3)                            -      Voter     Voter
+//	pending  §4.2.1     (1 2 3) learners 4, to be (1 2 4)  -      Voter     -        -        Learner   Voter
+//	joint    C_old,new  (1 2 3)->(1 2 4)                   Voter  -         -        Learner  Voter     Voter
+//	at rest  C_new      (1 2 4)                                                      -        Voter     Voter
+//
+// A dash is NonMember. While the configuration is pending, the old voters decide, and the new servers catch up as
+// learners. While it is joint, each decision needs a majority of the old voters and a majority of the new ones (§4.3).
+// A change that keeps the voters skips that state.
 //
 // With Apart, a change goes through a joint configuration with the servers that are ready, and repeats that as often as
-// needed. The other servers stay pending meanwhile.
+// needed. The other servers stay learners whose Target is Voter. Only then is a configuration both joint and pending.
 //
-// A Configuration is never changed in place.
+// Invariants, which DecodeConfiguration checks:
+//
+//   - At least one member's Suffrage is Voter. The exception is the empty configuration of a server that is joining,
+//     and has not heard from its group yet.
+//   - Either all members have an Old role, and the configuration is joint, or none has.
+//   - Only a joint configuration lists a server whose Suffrage is NonMember.
+//
+// A Configuration is never changed in place: its copies share Members.
 type Configuration struct {
 	Members []Member // ascending by ID, without duplicates
 	Change  uint64   // Change.ID of the change that produced it; zero for the initial configuration
@@ -193,7 +215,9 @@ func (c Configuration) validate() error {
 	return c.checkLabelSizes()
 }
 
-// hasValidRoles reports whether m's old, current and target roles can occur together in such a configuration.
+// hasValidRoles reports whether m's old, current and target roles can occur together in a configuration that is joint
+// or not, and has Apart or not. In a joint one every member has reached its target, except for a learner that a change
+// with Apart has left behind.
 func (m Member) hasValidRoles(joint, apart bool) bool {
 	if !joint {
 		return m.Old == NonMember && m.Suffrage != NonMember

@@ -442,7 +442,7 @@
 // Leases have a price. A crashed leader is not replaced until the promises to it have expired, even if its connections
 // break at once, and a restarted server cannot vote for the same time.
 //
-// # Sleep (quiescence)
+// # Quiescence
 //
 // A leader whose group is idle quiesces it (Sleep in the API): no server sends anything or needs a Tick until there
 // is new input. This is off unless the host calls [Raft.MaySleep] after each Tick at which it has no pending calls.

@@ -11,14 +11,24 @@ import (
 // only once it is committed or applied, it could help an old majority to elect a leader while the new majority has
 // moved on. So a configuration is also undone when its entry is truncated, even if the previous one has been compacted.
 
-// members holds the configurations that may still be in force on this server.
+// members holds the configurations that may still be in force on this server. For example:
 //
-// Invariant: history is ascending by Index and not empty. Its first element is committed, and the others are entries in
-// the log.
+//	index            5        8                    12                   15
+//	configuration    (1 2 3)  (1 2 3) learners 4,  (1 2 3)->(1 2 4)     (1 2 4)
+//	                          to be (1 2 4)
+//
+// Suppose that the log is compacted up to index 6, and committed up to 13. The list then has all four. The one at 15 is
+// in force here. If a new leader truncates that entry, the one at 12 is in force again, so other servers may be using
+// either: see mayBeInForce. A compaction up to index 12 drops the first two.
+//
+// Invariant: configurations is ascending by Index and not empty. Its first element is committed, so a truncation always
+// finds one to return to. The others are entries in the log.
 type members struct {
 	configurations []ConfigurationAt // the last is in force
-	quorum         quorum            // of the one in force
-	steady         bool              // see isSteady
+	// quorum has the voters of the configuration in force. steady caches isSteady. configurationChanged sets both,
+	// and Introduce clears steady if there is an incarnation to record.
+	quorum quorum
+	steady bool
 	// incarnations holds the incarnations that the other members have reported in their handshakes. Leaders record them
 	// in the configuration: see recordIncarnations. Non-members are not kept, because they may rejoin with another data
 	// directory.
@@ -87,7 +97,7 @@ func (r *Raft) compactConfigurations(i Index) {
 	r.members.configurations = h
 }
 
-// resetConfigurations replaces the history with a snapshot's configuration.
+// resetConfigurations replaces the configurations with that of a snapshot.
 func (r *Raft) resetConfigurations(c ConfigurationAt) {
 	r.members.configurations = []ConfigurationAt{c.orFirst(r.config.Configuration)}
 	// The incarnations known here may be older than the snapshot: a member may since have left and rejoined with an
@@ -174,7 +184,8 @@ func (r *Raft) mayStand() bool {
 // It could vote twice in a term, or help to elect a server that the current members have removed.
 func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
 
-// isMember reports whether this server, with its current data directory, may be a member.
+// isMember reports whether this server, with its current data directory, may be a member. A server that has lost its
+// log (rejoin.go) goes by the configuration of that log, because the entries that it has received again are older.
 func (r *Raft) isMember() bool {
 	if c := r.lostLog.Members; len(c.Members) > 0 {
 		m, ok := c.Member(r.config.ID)
@@ -194,8 +205,14 @@ func (r *Raft) isListedAs(as func(Member) bool) bool {
 	})
 }
 
-// isSelf reports whether m, a member with this server's ID, is this server and not an incarnation whose disk was lost.
-// Until a leader has recorded the incarnations, only an initial member can be sure.
+// isSelf reports whether m, a member with this server's ID, is this server and not an incarnation whose disk was lost:
+//
+//	m.Incarnation   result
+//	this server's   true
+//	another one     false
+//	zero            true only for an initial member: a server that joins may be reading the entries of a predecessor
+//
+// It is always true if the host uses no incarnations, and Config.Incarnation is zero.
 func (r *Raft) isSelf(m Member) bool {
 	if m.Incarnation == r.config.Incarnation || r.config.Incarnation == 0 {
 		return true

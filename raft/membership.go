@@ -7,7 +7,17 @@ import (
 	"strings"
 )
 
-// Membership changes: ch. 4, by joint consensus (§4.3).
+// Membership changes: ch. 4, by joint consensus (§4.3). Configuration shows the states, with an example. Each arrow is
+// one log entry, which the leader appends:
+//
+//	at rest ── startChange ──► pending ── leavePending ──► joint ── afterJoint ──► at rest
+//
+// startChange runs once, for the caller's request. tendMembers takes the other steps, on whichever server leads. It
+// needs only the configuration in force, and the progress of the peers.
+//
+// Invariant: a step that changes the quorum is appended only when the configuration before it, and an entry of the
+// leader's term, are committed. So at most one such step is uncommitted, and the quorums before and after it overlap.
+// The exception is the rollback of a joint configuration, which the package documentation justifies.
 
 // Change is a membership change. It specifies the complete new membership.
 type Change struct {
@@ -101,9 +111,9 @@ const rejectedChangesMax = 64
 // startForwardedChange is startChange for a forwarded change, which may arrive more than once: the follower retries, or
 // the network delivers a late duplicate.
 //
-// A permanent rejection is remembered for the term, and duplicates do not outlive the term. The follower was told that
-// nothing has changed. Otherwise a duplicate could start the change after all, if a learner has caught up or a voter
-// has become reachable since.
+// A permanent rejection is remembered for the term, and duplicates do not outlive the term. The follower has reported
+// that nothing has changed. Otherwise a duplicate could start the change after all, if a learner has caught up or a
+// voter has become reachable since.
 func (r *Raft) startForwardedChange(c Change) *ChangeError {
 	for i := range r.rejectedChanges {
 		//mutant:false rejected-change-starts-later
@@ -183,11 +193,16 @@ func (r *Raft) startChange(c Change) *ChangeError {
 	return nil
 }
 
-// withTargets returns c with the target roles that change requests. New servers start as learners.
+// withTargets returns the pending configuration with which change starts, from c, which is not joint. No member's
+// Suffrage changes, and new servers start as learners, so the quorum stays the same. For the voters 1, 2 and 4:
+//
+//	(1 2 3)  becomes  (1 2 3) learners 4, to be (1 2 4)
+//
+// The targets of an earlier change are overwritten, which abandons that change.
 func (c Configuration) withTargets(change Change) (Configuration, error) {
 	next := Configuration{Change: change.ID, Forced: change.Force, Apart: change.Apart}
 	for _, m := range c.Members {
-		m.Target = NonMember
+		m.Target = NonMember // a member that the change does not list leaves
 		next.Members = append(next.Members, m)
 	}
 	seen := map[NodeID]bool{}
@@ -216,7 +231,9 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 	return next, cmp.Or(next.validate(), next.checkNames())
 }
 
-// oldHalf returns the old half of a joint configuration, as a configuration at rest.
+// oldHalf returns the old half of a joint configuration, as a configuration at rest:
+//
+//	(1 2 3)->(1 2 4)  becomes  (1 2 3) learners 4
 func (c Configuration) oldHalf() Configuration {
 	old := c
 	//mutant:skip rollback-alters-the-joint-configuration
@@ -228,8 +245,11 @@ func (c Configuration) oldHalf() Configuration {
 	return old
 }
 
-// afterPending returns the successor of a pending configuration: the joint one, or the final one if the voters stay the
-// same.
+// afterPending returns the successor of a pending configuration, in which every member has its target role. That is the
+// joint configuration, C_old,new in §4.3, or the final one if the voters stay the same:
+//
+//	(1 2 3) learners 4, to be (1 2 4)  becomes  (1 2 3)->(1 2 4)
+//	(1 2 3) learners 4, to be (1 2 3)  becomes  (1 2 3)
 func (c Configuration) afterPending() Configuration {
 	next := c
 	next.Members = slices.Clone(c.Members)
@@ -244,7 +264,10 @@ func (c Configuration) afterPending() Configuration {
 	return next
 }
 
-// afterJoint returns the successor of a joint configuration.
+// afterJoint returns the successor of a joint configuration, C_new in §4.3. It drops the old half, and the members that
+// only that half has:
+//
+//	(1 2 3)->(1 2 4)  becomes  (1 2 4)
 func (c Configuration) afterJoint() Configuration {
 	next := c
 	next.Members = nil
@@ -258,7 +281,10 @@ func (c Configuration) afterJoint() Configuration {
 }
 
 // missingVoters returns the new voters that are silent or stalled, if the others are not a quorum. Voters that are not
-// yet promoted do not count as missing: the change waits for them as learners.
+// yet promoted do not count as missing: the change waits for them as learners. If member 2 is down:
+//
+//	(1 2 3), to be (1 2)                2, because 1 alone is no majority of (1 2)
+//	(1 2 3) learners 4, to be (1 2 4)   none, because 1 and 4 will be a majority of (1 2 4)
 func (r *Raft) missingVoters(c Configuration) []NodeID {
 	voters := c.targetVoters()
 	changesQuorum := !slices.Equal(voters, c.Voters()) // a stall must not block a new address or priority
@@ -348,25 +374,46 @@ func (r *Raft) tendMembers() {
 	}
 }
 
-// leavePending returns the successor of a pending configuration, or false while the new voters are not ready.
+// leavePending returns the successor of the pending configuration c, or false while the change has to wait. Usually it
+// waits until all new voters have caught up (§4.2.1), and then enters the joint configuration, C_old,new in §4.3:
+//
+//	c       (1 2 3) learners 4 5, to be (1 2 4 5)
+//	result  (1 2 3)->(1 2 4 5)
+//
+// With c.Apart it does the part of the change that is possible now. If learner 5 is lagging:
+//
+//	c       (1 2 3) learners 4 5, to be (1 2 4 5)
+//	step    (1 2 3) learners 4 5, to be (1 2 4) learners 5
+//	result  (1 2 3)->(1 2 4) learners 5, to be (1 2 4 5)
+//
+// After that joint configuration the next one is pending again, until 5 is ready.
 func (r *Raft) leavePending(c Configuration) (Configuration, bool) {
+	// The learners that are to become voters, and are not ready for it.
 	lagging := c.ids(func(m Member) bool { return r.promotionBlocker(m) != "" })
 	//mutant:false atomic-change-split
 	if len(lagging) > 0 && !c.Apart {
 		return c, false
 	}
-	now := c.retarget(lagging, Learner) // a lagging server stays a learner for now
-	anyVoter := slices.ContainsFunc(now.Members, func(m Member) bool { return m.Target == Voter })
+
+	// The step is the change without their promotions. There may be nothing else left to do, or it may remove all the
+	// voters that the lagging servers are to replace.
+	step := c.retarget(lagging, Learner)
+	anyVoter := slices.ContainsFunc(step.Members, func(m Member) bool { return m.Target == Voter })
 	//mutant:false 2 change-leaves-no-voter
-	if !now.Pending() || !anyVoter {
+	if !step.Pending() || !anyVoter {
 		return c, false
 	}
+
+	// From the joint configuration on, nothing commits without a quorum of the new voters. And the servers that leave
+	// may be the only ones whose state machine has the state.
 	//mutant:false 1 joint-with-unreachable-voters
 	//mutant:false 2 change-drops-the-last-state
-	if !r.hasNewQuorum(now) || r.dropsLastState(now) {
+	if !r.hasNewQuorum(step) || r.dropsLastState(step) {
 		return c, false
 	}
-	return now.afterPending().retarget(lagging, Voter), true
+
+	// The lagging servers get their target back, or no later step would promote them.
+	return step.afterPending().retarget(lagging, Voter), true
 }
 
 // retarget returns c with a new target role for the members in ids.
@@ -419,7 +466,7 @@ func (r *Raft) promotionBlocker(m Member) string {
 	return r.machineBlocker(p)
 }
 
-// notReady is Raft.lacks for Change.Ready, which also rejects a learner that applies entries too slowly.
+// notReady is promotionBlocker for Change.Ready, which also rejects a learner that applies entries too slowly.
 func (r *Raft) notReady(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
@@ -448,6 +495,8 @@ func (r *Raft) recordIncarnations() {
 	r.appendConfiguration(c.Configuration)
 }
 
+// isUnrecorded reports whether m has presented an incarnation that the configuration should have, and does not. A
+// recorded one is final, except with UnsafeRejoin: a member that presents another has lost its disk.
 func (r *Raft) isUnrecorded(m Member) bool {
 	reported := r.incarnationOf(m.ID)
 	if reported == 0 || reported == m.Incarnation {

@@ -2,8 +2,8 @@ package raft
 
 import "slices"
 
-// Quiescence (sleep): not in the thesis. An idle group sends no messages and needs no ticks. "Sleep" in the package
-// documentation describes the protocol, and why it is safe.
+// Quiescence, which exported names call sleep: not in the thesis. An idle group sends no messages and needs no ticks.
+// "Quiescence" in the package documentation describes the protocol, and why it is safe.
 
 // Silence returns the ticks since another server's host was last heard from, or NeverHeard.
 type Silence func(NodeID) uint64

@@ -10,6 +10,17 @@ import (
 // One configuration entry makes the member a learner with the new incarnation, and keeps its target. So any later
 // leader promotes it, and no crash can leave it removed. The entry removes at most one voter, which needs no joint
 // configuration: every quorum without it overlaps every quorum with it (§4.1).
+//
+// If voter 3 has lost the directory with incarnation A, and starts with the empty directory B:
+//
+//	configuration                     incarnation of 3   appended by
+//	(1 2 3)                           A
+//	(1 2) learners 3, to be (1 2 3)   B                  Replace
+//	(1 2)->(1 2 3)                    B                  tendMembers, once 3 has caught up
+//	(1 2 3)                           B                  tendMembers
+//
+// Invariant: nothing that A has acknowledged counts for B, which has none of those entries. So the leader discards its
+// progress for the member, and ignores responses that A may have sent.
 
 // lostTimeouts is how many election timeouts a member must be silent before another data directory replaces it.
 const lostTimeouts = 3

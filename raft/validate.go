@@ -237,9 +237,14 @@ func (s LogState) validate() error {
 		}
 		at = c.Index
 	}
+	// A run is consecutive entries of one term. The runs must cover the log from its first entry, and each must have a
+	// higher term than the one before it. next is the lowest index at which the next run may start, and term the
+	// highest term that it may not have.
 	next, term := s.First, Term(0)
 	if s.BaseTerm > 0 {
-		term = s.BaseTerm - 1 // the first run may continue BaseTerm
+		// BaseTerm is the term of the last compacted entry. A compaction can end in the middle of a term, so the first
+		// run may have that term too.
+		term = s.BaseTerm - 1
 	}
 	for i, run := range s.Runs {
 		leavesGap := i == 0 && run.First != s.First

@@ -13,14 +13,26 @@ import (
 // A leader audits its history: it plans a restore of the newest point, and reads the objects that the restore would
 // read.
 
-// auditor verifies and prunes the history. StepFull drives it.
+// auditor verifies and prunes the history. StepFull drives it. An audit is of one of two kinds:
+//
+//   - A whole audit reads the catalog, plans a restore of the newest state, and verifies each object of the plan. It
+//     then rehearses, which is to check that a restore would choose this history, and prunes. If all is well, it sets
+//     the baseline.
+//   - A recheck, while there is a baseline, only looks for changes in the verified objects. Any doubt makes it a whole
+//     audit.
+//
+// The auditor repairs nothing. If a segment has been deleted, it sets result.corrupt, for which fullTaker takes a full
+// backup, and the next audit finds a restore that needs no earlier object.
+//
+// Invariant: it prunes only after a whole audit has found the newest state restorable. Otherwise the backups that it
+// deletes could be the only usable ones.
 type auditor struct {
 	*shared
 	shipper   *shipper    // only read, except that the auditor empties its uploads
 	isFullDue func() bool // see errYielded
 
 	verified   map[string]verification // the parts and segments of the last plan, and later uploads
-	baseline   *baseline               // may be nil
+	baseline   *baseline               // nil unless the last whole audit has found no fault
 	count      int                     // of audits
 	renewedAt  time.Time               // see renewClaim
 	pruning    string                  // the backupID before which a prune failed to delete

@@ -10,19 +10,37 @@ import (
 	"time"
 )
 
-// catalog is a snapshot of an archive's manifests and ownership records.
+// catalog is one reading of an archive: its histories, its ownership records, and the claim that says which history is
+// current. Each operation reads its own, and only one goroutine uses it.
+//
+// A claim names the current history, and has an entry for each other one that its writer knew. Suppose that a cluster
+// wrote history A up to index 500, was lost, and was restored, which started B:
+//
+//	claim   generation   history   entries
+//	older   1            A
+//	latest  2            B         A, which ended at 500
+//
+// claimed is then B, and A is retired. A restore takes B, as the only contender. A contends too if it grows beyond 500,
+// because its cluster is then still running, and so does a history for which the claim has no entry. With several
+// contenders the archive is ambiguous: see standing.
+//
+// read leaves out what cannot change the current history, and loadAll adds it. So a retired history, which may be in
+// cold storage, usually costs no download.
 type catalog struct {
 	*Archive
-	all     []*backupHistory
+	all     []*backupHistory // those with a manifest, and a claimed one that has lost its manifests
 	records records
-	pending string   // see read
-	claimed []string // the histories of the latest valid claims; several if they were made concurrently
+	pending string // the history that the reader holds, whose claim counts even before its first manifest; or ""
+	// claimed has the histories of the valid claims with the highest generation. It has several if those were made
+	// concurrently, and none in an archive of 0.3.0: see infer.go.
+	claimed []string
 
-	claimName  string // of one of these claims
-	claim      header // empty until loadClaim, and if it is corrupt or unreadable
-	claimErr   error  // why it is unreadable
-	hasClaim   bool   // loadClaim has completed
-	isComplete bool   // so has loadAll
+	claimName string // of one of these claims
+	claim     header // its content; empty until loadClaim, and if it is corrupt or unreadable
+	claimErr  error  // why it is unreadable
+
+	hasClaim   bool // loadClaim has completed
+	isComplete bool // loadAll has completed
 }
 
 // read returns the catalog, with what is needed to find the current history: see loadAll. pending, if not empty, is a

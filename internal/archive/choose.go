@@ -69,7 +69,13 @@ func (c *catalog) choose(ctx context.Context, r Restorer) (*backupHistory, error
 	return h, err
 }
 
-// standing is what decides whether a history may be the current one, in an archive that has a claim.
+// standing is what decides whether a history may be the current one, in an archive that has a claim:
+//
+//	the history is                             it contends
+//	claimed                                    always
+//	not listed in the claim                    if it has an intact manifest or a segment
+//	listed, with the end at which it was left  if it has grown beyond that end
+//	listed without an end, such as a drill's   never
 type standing struct {
 	claimed bool // by one of the latest claims
 	listed  bool // the claim's writer knew of it

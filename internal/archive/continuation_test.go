@@ -86,7 +86,7 @@ func TestLeaderKnowsItsOwnUploads(t *testing.T) {
 
 // TestRestartSurvivesACompaction during the wait for an objection, although that removes the proof.
 func TestRestartSurvivesACompaction(t *testing.T) {
-	c := successionCase{"copy", "a:1", "killed"}
+	c := successionCase{newcomer: "copy", at: sameAddress, original: "killed"}
 	original, next := c.start(t)
 	next.w.run(siteStep)
 	next.compacted = raft.Index(len(original.log))
@@ -550,7 +550,7 @@ func TestTakeoverOfAnUnreadableHistory(t *testing.T) {
 
 // TestUnreadableEndMayHaveWrites that a restored cluster lacks. At other addresses, that cluster may be a drill.
 func TestUnreadableEndMayHaveWrites(t *testing.T) {
-	_, drill := successionCase{"rollback", "b:1", "stopped"}.start(t)
+	_, drill := successionCase{newcomer: "rollback", at: otherAddress, original: "stopped"}.start(t)
 	w := drill.w
 	drill.failDownloads(fs.ErrPermission, w.lastSegments(2)...)
 	w.run(settleTime)
@@ -560,7 +560,7 @@ func TestUnreadableEndMayHaveWrites(t *testing.T) {
 
 // TestTakeoverWithAnUnreadableClaim is allowed if that can describe no earlier history.
 func TestTakeoverWithAnUnreadableClaim(t *testing.T) {
-	_, next := successionCase{"restore", "a:1", "stopped"}.start(t)
+	_, next := successionCase{newcomer: "restore", at: sameAddress, original: "stopped"}.start(t)
 	w := next.w
 	next.failDownloads(fs.ErrPermission, w.store.Names(recordDir+string(kindClaim))...)
 	w.run(siteStep)

@@ -14,7 +14,16 @@ const (
 	descentRefuted
 )
 
-// evidence is what a member knows about its committed log, for the comparison with the end of one history.
+// evidence is what a member knows about its committed log, for the comparison with the end of one history. If that end
+// is entry 500 of term 7, a leader decides:
+//
+//	its log                                                        descent
+//	has the same entry 500                                         proven
+//	has another entry 500, or ends before it                       refuted: it was reverted, or is a clone
+//	has compacted entry 500, and another field here identifies it  proven
+//	has compacted entry 500, and nothing identifies it             unknown
+//
+// Only a proven descent continues the history. The other two start a new one.
 type evidence struct {
 	applied Point
 	local   position // its entry at the index of that end; zero if it was compacted

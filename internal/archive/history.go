@@ -11,22 +11,34 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// backupHistory holds the backups of one continuous Raft log. A restore, a recovery and a disk revert each start a new
-// one.
+// backupHistory is what one operation has read of a history: the backups of one continuous Raft log. It is loaded on
+// demand, because each manifest costs a download, and the log a listing.
+//
+// The listing of the manifests puts their names into unread. loadUntil takes them from its end, and moves each to
+// fulls, to skipped, or, if it is corrupt, nowhere. After loadNewest, a history whose newest manifest is in cold
+// storage has:
+//
+//	index of the manifest   100  200   300     400
+//	field                   unread     fulls   skipped
+//
+// Invariant: each name in unread is older than all manifests that have been read. So once fulls is not empty, its last
+// element is the newest intact manifest. Loading more prepends to fulls, and shifts the positions in it.
 type backupHistory struct {
 	id         string
 	lastFull   raft.Index // highest index of any manifest, intact or not
 	lastFullAt time.Time  // time of that manifest
 
-	// See loadUntil.
-	unread     []manifestName // ascending, and older than all others
+	unread     []manifestName // not downloaded yet, oldest first
 	fulls      []object       // intact manifests, by ascending index
 	skipped    []manifestName // unreadable manifests, newest first
 	corrupt    error          // the error for its corrupt manifests
 	unreadable error          // the error for skipped
 
-	listing  *logListing   // see segmentsAfter
-	segments []segmentName // see loadLog
+	// listing is the last listing of the log, which segmentsAfter reuses. It is nil before the first.
+	listing *logListing
+	// segments are those after the full backup that was passed to loadLog, by ascending first index. They may overlap,
+	// and have gaps: see chain. One that turns out to be lost is dropped from here, but not from listing.
+	segments []segmentName
 }
 
 // logListing has the segments and gaps with entries after an index.
@@ -105,7 +117,8 @@ func (a *Archive) contiguousEndFrom(ctx context.Context, id string, from positio
 	return end.Last, err
 }
 
-// head returns the header of the object with the highest index.
+// head returns the header of the intact object with the highest index. Unlike contiguousEnd it looks beyond gaps: it
+// says how far the history's cluster got, and not how far a restore gets.
 func (a *Archive) head(ctx context.Context, h *backupHistory) (header, error) {
 	return a.lastIntact(ctx, h, h.newest(), func() []segmentName { return h.segments })
 }

@@ -88,7 +88,11 @@ func TestCompactionDuringAnOutage(t *testing.T) {
 // TestDrillNeverTakesOver, even if production stops later, and the drill has another election or restarts.
 func TestDrillNeverTakesOver(t *testing.T) {
 	forAll(func(c *choices) {
-		original, drill := successionCase{oneOf(c, "restore", "copy"), "b:1", "running"}.start(t)
+		original, drill := successionCase{
+			newcomer: oneOf(c, "restore", "copy"),
+			at:       otherAddress,
+			original: "running",
+		}.start(t)
 		w := drill.w
 		if c.flag() {
 			drill.fail("PUT", fullDir)
@@ -111,7 +115,7 @@ func TestDrillNeverTakesOver(t *testing.T) {
 
 // TestRollbackAfterAMove: the cluster returns to the addresses and the history from before its move.
 func TestRollbackAfterAMove(t *testing.T) {
-	original, moved := successionCase{"restore", "b:1", "stopped"}.start(t)
+	original, moved := successionCase{newcomer: "restore", at: otherAddress, original: "stopped"}.start(t)
 	w := moved.w
 	w.run(settleTime)
 	moved.stop()
@@ -123,7 +127,7 @@ func TestRollbackAfterAMove(t *testing.T) {
 // TestEachHolderIsAsked if two histories were claimed at once.
 func TestEachHolderIsAsked(t *testing.T) {
 	forAll(func(c *choices) {
-		original, second := successionCase{"restore", "a:1", "killed"}.start(t)
+		original, second := successionCase{newcomer: "restore", at: sameAddress, original: "killed"}.start(t)
 		w := second.w
 		w.run(settleTime)
 		generation := w.catalog().records.nextGeneration() - 1
@@ -149,7 +153,7 @@ func TestEachHolderIsAsked(t *testing.T) {
 // TestQuestionWithoutASignal: the asker waits until the holder has listed the records in any case.
 func TestQuestionWithoutASignal(t *testing.T) {
 	for _, original := range []string{"running", "killed"} {
-		c := successionCase{"restore", "a:1", original}
+		c := successionCase{newcomer: "restore", at: sameAddress, original: original}
 		first, next := c.start(t)
 		w := next.w
 		first.u.owner.listings = 0
@@ -170,7 +174,7 @@ func TestQuestionWithoutASignal(t *testing.T) {
 
 // TestPromotionIsSignaled to a leader that has no conflict, and so lists nothing.
 func TestPromotionIsSignaled(t *testing.T) {
-	original, next := successionCase{"rollback", "a:1", "stopped"}.start(t)
+	original, next := successionCase{newcomer: "rollback", at: sameAddress, original: "stopped"}.start(t)
 	w := next.w
 	w.run(2 * settleTime)
 	_, err := w.open(operator).Promote(t.Context(), original.history(), w.now)
@@ -359,7 +363,7 @@ func TestLocateDuringAFullBackup(t *testing.T) {
 // TestUnreadableClaimIsKept if it may describe other histories. A new one would hide that these have grown.
 func TestUnreadableClaimIsKept(t *testing.T) {
 	for _, failure := range []error{fs.ErrPermission, errInjected} {
-		original, s := successionCase{"rollback", "a:1", "stopped"}.start(t)
+		original, s := successionCase{newcomer: "rollback", at: sameAddress, original: "stopped"}.start(t)
 		w := s.w
 		w.run(settleTime)
 		s = s.restart()
@@ -525,7 +529,7 @@ func TestOwnHistoryIsTakenOver(t *testing.T) {
 
 // TestClaimOutlivesTheManifests: it keeps a restore from an older history, and a member from uploading without the key.
 func TestClaimOutlivesTheManifests(t *testing.T) {
-	_, s := successionCase{"rollback", "a:1", "stopped"}.start(t)
+	_, s := successionCase{newcomer: "rollback", at: sameAddress, original: "stopped"}.start(t)
 	w := s.w
 	s.u.archive.Encrypt = plainEncryption
 	w.run(settleTime)

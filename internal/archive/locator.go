@@ -11,7 +11,17 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// locator finds the history that this member's log continues, and the cursor at its end. StepLog drives it.
+// locator finds the history that this member's log continues, and the cursor at its end. StepLog drives it. locate
+// reads the whole catalog, so it runs only after an election, a failure, or a sign that another process uses the
+// archive.
+//
+//  1. It finds the candidates: the histories that this cluster, or a copy of its disks, has written.
+//  2. A leader confirms that it still leads, and so has applied all that its cluster has archived.
+//  3. It takes the first candidate whose last entry is in its log, and that no other cluster holds. Without one, a
+//     leader starts a new history, which lists the candidates as its predecessors.
+//  4. A leader acquires the history from its last holder: see owner.
+//
+// A follower writes nothing. It may be behind, so it takes the first candidate that does not contradict its log.
 type locator struct {
 	*shared
 	shipper *shipper
@@ -30,9 +40,9 @@ type locator struct {
 // candidate is a history that this cluster has written.
 type candidate struct {
 	*backupHistory
-	head       position
-	replacedBy int  // number of candidates that replace it
-	passedOver bool // another candidate is the current history
+	head       position // its last entry, also beyond a gap
+	replacedBy int      // number of candidates that replace it
+	passedOver bool     // another candidate is the current history
 	encrypted  bool
 	// endErr is set if the history's end is unreadable. head is then an earlier entry, unless a record has that end.
 	endErr         error
@@ -271,7 +281,10 @@ func (l *locator) resume(ctx context.Context, h *backupHistory, term raft.Term) 
 	return c, err
 }
 
-// resumeOvertaken moves the cursor back if full backups have overtaken the log, on this leader or on earlier ones.
+// resumeOvertaken moves the cursor back if full backups have overtaken the log, on this leader or on earlier ones. A
+// full backup at index 400 may be complete while the segments end at 250. Continuing after 400 would leave the states
+// between unrestorable, so the cursor returns to 250 if this member still has that entry. Otherwise a leader records
+// the gap.
 func (l *locator) resumeOvertaken(
 	ctx context.Context, h *backupHistory, term raft.Term, c cursor,
 ) (_ cursor, err error) {

@@ -8,7 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// newHistory returns the template for the manifests of a new history.
+// newHistory returns the template for the manifests of a new history. reverted are this cluster's histories, of which
+// the leader continues none. It reuses the ID that it has already chosen in this term, or each call would start
+// another.
 func (l *locator) newHistory(c *catalog, reverted []candidate) header {
 	all := c.intact()
 	earlier := []header{l.proposed}

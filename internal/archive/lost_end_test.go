@@ -12,7 +12,7 @@ import (
 func TestLossIsReportedFirst(t *testing.T) {
 	for name := range newcomers {
 		for _, address := range []string{"a:1", "b:1"} {
-			original, next := successionCase{name, address, "stopped"}.start(t)
+			original, next := successionCase{newcomer: name, at: address, original: "stopped"}.start(t)
 			w, failure := next.w, errInjected
 			var reported Point
 			next.u.archive.OnLoss = func(_ context.Context, end Point) error { reported = end; return failure }
@@ -43,7 +43,7 @@ func TestLossIsReportedFirst(t *testing.T) {
 
 // TestCloneIsNoLoss: its history has entries that the original lacks.
 func TestCloneIsNoLoss(t *testing.T) {
-	original, clone := successionCase{"copy", "b:1", "running"}.start(t)
+	original, clone := successionCase{newcomer: "copy", at: otherAddress, original: "running"}.start(t)
 	w := clone.w
 	w.run(settleTime)
 	clone.write()
@@ -60,7 +60,7 @@ func TestCloneIsNoLoss(t *testing.T) {
 // TestForceAfterRestores: it takes over for a restore that has not lived long enough, but not from that restore.
 func TestForceAfterRestores(t *testing.T) {
 	for _, hasArchived := range []bool{false, true} {
-		original, restored := successionCase{"snapshot file", "a:1", "killed"}.start(t)
+		original, restored := successionCase{newcomer: "snapshot file", at: sameAddress, original: "killed"}.start(t)
 		w := restored.w
 		w.run(siteStep)
 		restored.kill()
@@ -74,7 +74,7 @@ func TestForceAfterRestores(t *testing.T) {
 		}
 		restored.kill()
 		last := d.log[len(d.log)-1]
-		d.former, d.cluster = []uint64{d.cluster}, w.number()
+		d.previousIDs, d.cluster = []uint64{d.cluster}, w.number()
 		d.origin = datadir.Origin{Kind: datadir.Recovered, Index: uint64(last.Index), Term: uint64(last.Term)}
 		forced := w.start(d, "a:1")
 		forced.u.options.Restore, forced.u.options.Incarnation = restored.origin, d.incarnation

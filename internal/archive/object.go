@@ -72,6 +72,8 @@ func lastCommand(entries []raft.Entry) string {
 	return ""
 }
 
+// header is the unencrypted part of an object. All kinds of objects share the type, and each sets some of its fields:
+// docs/internals/formats.md has the table. In memory, a manifest's header also stands for its full backup.
 type header struct {
 	Compression string `json:"compression,omitzero"`
 	Encrypted   bool   `json:"encrypted,omitzero"`
@@ -102,6 +104,7 @@ type header struct {
 	Ends      map[string]Point `json:"ends,omitempty"` // by history: see endsForClaim
 }
 
+// object is a downloaded object, whose checksum has been verified. Archive.plain decodes its payload.
 type object struct {
 	header
 	name    string

@@ -13,7 +13,21 @@ import (
 
 // Nothing in a data directory distinguishes a clone from its original, or a drill from the restore of a lost cluster.
 // The only difference is whether the original is still running. So a new leader writes a question record, and the
-// history's holder, if it is running, responds with an objection record.
+// history's holder, if it is running, responds with an objection record. Process P2 has started with
+// a copy of the disks of P1, which has written history A in term 7. It is elected in term 8:
+//
+//	P2                                   P1, if it still runs
+//	writes asking-A-8-P2, and a signal
+//	                                     sees the signal, lists the records, and confirms that it leads
+//	                                     writes objection-A-8-P2
+//	waits for objectionTimeout
+//	lists the records
+//
+// Without an objection, P2 writes writing-A-8-P2 and continues A: that was a restart. With one, it is a clone. It
+// starts a history B, writes rival-B-8-P2, and reports a conflict, while A stays the current history. A leader need not
+// ask after a clean stop, which leaves a released record, or if it has been in the cluster since the holder's term.
+//
+// The wait is a timeout, so a holder that cannot reach the store is taken for stopped.
 
 // rivalRounds is the number of LogIntervals within which a rival renews its record. It counts as running for three
 // times as long.
@@ -28,10 +42,10 @@ type owner struct {
 	ownership
 	firstTerm, lastTerm raft.Term // the first and last term in which this process saw a leader
 	addresses           []string  // read once per locate: an address change between two reads would go unnoticed
-	verified            position  // see evidence
+	verified            position  // the last archived entry that it has found in its own log: see evidence
 	recordedAt          int64     // the time of its last ownership record
-	hasFailedRecord     bool      // see write
-	undeleted           string    // see deleteRecord
+	hasFailedRecord     bool      // its last upload of a record has failed: see write
+	undeleted           string    // the last record that it has failed to delete, and does not try again
 
 	conflict conflict // guarded by mu
 }
@@ -47,10 +61,11 @@ type ownership struct {
 	reached  string              // the history whose end it has recorded since then
 }
 
+// question is a question that this leader has written.
 type question struct {
-	at         time.Time
+	at         time.Time  // when the wait for an objection started
 	last       raft.Index // the history's last index when it was asked
-	isSignaled bool
+	isSignaled bool       // the signal after it is stored
 }
 
 // errWaiting is not a failure: the history's holder still has time to object.

@@ -66,10 +66,22 @@ func (l leader) supersedes(old record, holds string) bool {
 	return old.kind == kindQuestion && old.writer == l.id
 }
 
-// takeover is what a leader knows about the current history, which it does not continue.
+// takeover is what a leader knows about the current history, which it does not continue. It decides whether the
+// leader's new history becomes the current one without an operator. The usual cases, if the holder does not object:
+//
+//	the leader's cluster is        at the same peer addresses   at others
+//	a copy with all entries        continues, without takeover  takes over: it has moved
+//	an older copy of the disks     takes over: a revert         needs a promotion: it may be a clone
+//	restored to the newest state   takes over                   takes over
+//	restored to an earlier state   takes over: a rollback       needs a promotion: it may be a drill
+//	recovered without a loss       takes over                   takes over
+//	recovered with a loss          needs a promotion            needs a promotion
+//	bootstrapped empty             needs a promotion            needs a promotion
+//
+// TestSuccession runs these.
 type takeover struct {
 	objected bool // its holder still runs
-	own      bool // see catalog.isOwn
+	own      bool // the same cluster has started it, and lost track of it: see catalog.isOwn
 	// succeeds means that the leader's history is only starting, and names it as a predecessor. Any other is left to an
 	// operator: a drill must not take over when production fails.
 	succeeds bool

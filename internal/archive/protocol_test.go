@@ -384,7 +384,7 @@ func TestShutdownWaitsForTheStart(t *testing.T) {
 		{"killed", true, "L- LF LF LF LF LF LF LF L- L-"},
 		{"running", false, "L- LF -- -- -- -- -- -- -- --"},
 	} {
-		_, leader := successionCase{"restore", "a:1", test.original}.start(t)
+		_, leader := successionCase{newcomer: "restore", at: sameAddress, original: test.original}.start(t)
 		w := leader.w
 		follower := w.start(leader.disks, "a:1")
 		follower.isFollower, follower.isRunning = true, false
@@ -503,7 +503,11 @@ func TestPromote(t *testing.T) {
 // TestNextLeaderContinuesItsOwnHistory, whichever of its cluster's histories is current, and whatever is unreadable.
 func TestNextLeaderContinuesItsOwnHistory(t *testing.T) {
 	forAll(func(c *choices) {
-		k := successionCase{oneOf(c, "copy", "older copy", "another cluster"), oneOf(c, "a:1", "b:1"), "running"}
+		k := successionCase{
+			newcomer: oneOf(c, "copy", "older copy", "another cluster"),
+			at:       oneOf(c, sameAddress, otherAddress),
+			original: "running",
+		}
 		original, rival := k.start(t)
 		w := rival.w
 		w.run(settleTime)
@@ -531,7 +535,11 @@ func TestNextLeaderContinuesItsOwnHistory(t *testing.T) {
 // TestCrashBeforeTheFirstBackup: the claim of that attempt neither hides the previous history, nor blocks the next.
 func TestCrashBeforeTheFirstBackup(t *testing.T) {
 	forAll(func(c *choices) {
-		k := successionCase{oneOf(c, "restore", "older copy"), "a:1", oneOf(c, "killed", "stopped")}
+		k := successionCase{
+			newcomer: oneOf(c, "restore", "older copy"),
+			at:       sameAddress,
+			original: oneOf(c, "killed", "stopped"),
+		}
 		original, next := k.start(t)
 		w := next.w
 		next.fail("PUT", fullDir)
@@ -555,7 +563,11 @@ func TestCrashBeforeTheFirstBackup(t *testing.T) {
 // TestUnreadableEndIsReplaced by a copy only at its own address, and only if the history does not grow meanwhile.
 func TestUnreadableEndIsReplaced(t *testing.T) {
 	forAll(func(c *choices) {
-		k := successionCase{oneOf(c, "copy", "older copy"), oneOf(c, "a:1", "b:1"), "killed"}
+		k := successionCase{
+			newcomer: oneOf(c, "copy", "older copy"),
+			at:       oneOf(c, sameAddress, otherAddress),
+			original: "killed",
+		}
 		original, next := k.start(t)
 		w, id := next.w, original.history()
 		denied := oneOf(c, fullDir+id, logDir(id))

@@ -15,7 +15,8 @@ import (
 // fullsMin is how many full backups always stay, so that a restore can fall back from a corrupt one.
 const fullsMin = 2
 
-// planPrune returns the full backups that a restore within the retention may need: the last ones of fulls.
+// planPrune returns the full backups that a restore within the retention may need: the last ones of fulls. That
+// includes the newest one from before the retention, which is the base for the oldest moment within it.
 func planPrune(fulls []object, retention, interval time.Duration, now time.Time) (kept []object) {
 	if retention == math.MaxInt64 { // an age saturates at this value, and would reach it
 		return fulls

@@ -37,14 +37,22 @@ const (
 	kindSignal recordKind = "signal"
 )
 
-// record is the parsed name of an ownership record.
+// record is the parsed name of an ownership record. Records state three facts, and for each the highest number
+// wins. With shortened names:
+//
+//	owner/current-A-1-P1    the current history: A, by the claim of generation 1
+//	owner/writing-A-7-P2    the holder of A, which is the last leader to write it: process P2, in term 7
+//	owner/reached-A-900-P2  how far A must be restorable: up to index 900
+//
+// The other kinds are messages between leaders: see owner. Claims are never deleted. A holder's record and a reached
+// record are deleted only after their successor is stored, so a crash never leaves a history without either.
 type record struct {
 	name    string
 	kind    recordKind
 	history string
-	number  uint64
+	number  uint64 // a generation, an index or a term, depending on kind
 	writer  uint64 // a random ID of the process
-	micros  int64
+	micros  int64  // when it was written, by the writer's clock
 }
 
 // records are sorted by number, and then by time.

@@ -67,12 +67,13 @@ func (a *Archive) Replay(ctx context.Context, t Target, sink Sink) (Replayed, er
 	return Replayed{p.id, full.Cluster, full.Member, full.Configuration, full.Last.Point, r.at.Point, r.compared}, nil
 }
 
+// replay is one run of a plan: restoreBase, and then applyLog.
 type replay struct {
 	*Archive
 	plan
 	sink     Sink
 	at       position // the sink's position
-	compared uint64
+	compared uint64   // as in Replayed
 }
 
 // restoreBase restores the plan's full backup. If that is lost, it falls back to an earlier one and a longer log.
@@ -230,7 +231,9 @@ func diverged(after, last raft.Index) error {
 		"the version that wrote the archive, or to an earlier moment", ErrCorrupt, after+1, last)
 }
 
-// batchEnd returns the last index of the segment's next entries that can be applied as one batch.
+// batchEnd returns the last index of the segment's next entries that can be applied as one batch. A batch ends at the
+// target, and at both ends of the segment's digest, because the sink returns one sum for each batch. If the target is a
+// revision, the entries after the last mark below it are applied one by one.
 func (r *replay) batchEnd(s *segment) raft.Index {
 	end := min(s.Last.Index, r.last)
 	for _, bound := range []raft.Index{s.digest.after, s.digest.last} {

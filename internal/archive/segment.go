@@ -90,7 +90,12 @@ func parseSegments(history string, names []string) (all []segmentName) {
 	return all
 }
 
-// chain returns segments that continue the log after an index without a gap, and the last index that they reach.
+// chain returns segments that continue the log after an index without a gap, and the last index that they reach. all is
+// sorted by first index. Segments overlap if two leaders have uploaded the same entries, and chain takes the one that
+// reaches furthest. After index 100:
+//
+//	all      91..120  101..150  121..140  151..160  171..180
+//	linked            101..150            151..160             and end is 160
 func chain(all []segmentName, after raft.Index) (linked []segmentName, end raft.Index) {
 	for end = after; ; {
 		best := segmentName{last: end}

@@ -14,7 +14,7 @@ import (
 // shipper uploads the log, and owns the cursor. StepLog drives it. StepFull only calls put and addFull.
 type shipper struct {
 	*shared
-	hasUnreadSegment bool       // see putSegment
+	hasUnreadSegment bool       // the last segment was uploaded, but could not be read back: see putSegment
 	lastGap          raft.Index // the cursor's index when the last gap was reported
 	uploads          uploads    // has its own mutex
 
@@ -25,14 +25,27 @@ type shipper struct {
 	err        error  // of the last StepLog
 }
 
-// cursor is the position at which the uploader continues a history.
+// cursor is the position at which the uploader continues a history. A leader moves it by its uploads, and a follower by
+// what it learns of them. The member may compact its log before shipped. For example:
+//
+//	state                                        full.Last   shipped   gapEnd   isRestorable
+//	a new history, before its first full backup  0           0         0        false
+//	usual                                        100         250       0        true
+//	a full backup has overtaken the log          400         250       0        true
+//	entries 251 to 600 were compacted too early  100         600       600      false
+//	the next full backup has ended that gap      700         600       600      true
+//
+// While it is not restorable, the leader takes a full backup: see fullTaker.dueReason.
+//
+// Invariant: shipped advances only over entries for which a segment, a full backup or the record of a gap is stored.
+// Otherwise the members could compact entries that the archive lacks, and nothing would show it.
 type cursor struct {
-	term     raft.Term // the term in which this member located it as the leader
-	full     header    // the newest manifest; a template with index zero before the first
-	manifest string    // its name
-	shipped  position  // the log is archived up to here
-	key      string    // key ID of the last object that locate read
-	gapEnd   raft.Index
+	term     raft.Term  // the term in which this member acquired the history as the leader; else zero
+	full     header     // the newest manifest; a template with index zero before the first
+	manifest string     // its name
+	shipped  position   // the log is archived up to here
+	key      string     // key ID of the last object that locate read
+	gapEnd   raft.Index // only a full backup at this index or later is continued by the log; zero without a gap
 }
 
 // isRestorable reports whether the archived log continues a full backup.

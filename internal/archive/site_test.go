@@ -121,7 +121,7 @@ func (w *sites) expectAmbiguous() {
 type disks struct {
 	cluster     uint64
 	incarnation uint64
-	former      []uint64
+	previousIDs []uint64
 	origin      datadir.Origin
 	log         []raft.Entry
 	compacted   raft.Index
@@ -147,7 +147,7 @@ func (w *sites) start(d disks, address string) *site {
 	s.log = slices.Clone(d.log)
 	timeline := &Timeline{Now: func() time.Time { return w.now }, Revision: func() int64 { return int64(len(s.log)) }}
 	s.u = NewUploader(w.open(len(w.all)), s, timeline, Options{
-		Cluster: d.cluster, Member: 1, PreviousIDs: d.former, Origin: d.origin, Rand: w.number, PartBytes: 1 << 10,
+		Cluster: d.cluster, Member: 1, PreviousIDs: d.previousIDs, Origin: d.origin, Rand: w.number, PartBytes: 1 << 10,
 		FullInterval: time.Hour, LogInterval: siteInterval, Retention: 24 * time.Hour,
 		Logger: slog.New(slog.DiscardHandler),
 	})

@@ -31,6 +31,7 @@ type newcomer struct {
 	advice          string // a part of a rival's error
 }
 
+// copyOf returns the disks of a copy of the original that lacks its last lost entries.
 func copyOf(lost int) func(*site) disks {
 	return func(s *site) disks {
 		d := s.disks
@@ -39,11 +40,13 @@ func copyOf(lost int) func(*site) disks {
 	}
 }
 
+// madeFrom returns the disks of a new cluster whose state lacks the original's last lost entries. change adapts its
+// origin to the source of that state: fromArchive, fromSurvivor or fromFile.
 func madeFrom(kind datadir.OriginKind, lost int, change func(*disks, *site)) func(*site) disks {
 	return func(s *site) disks {
 		d, last := s.w.newDisks(), s.log[len(s.log)-1-lost]
 		d.log, d.compacted, d.term = s.log[:last.Index], last.Index, last.Term
-		d.former = append(slices.Clone(s.former), s.cluster)
+		d.previousIDs = append(slices.Clone(s.previousIDs), s.cluster)
 		d.origin = OriginAt(s.history(), Point{Index: last.Index, Term: last.Term, Revision: int64(last.Index)})
 		d.origin.Kind = kind
 		change(&d, s)
@@ -54,7 +57,7 @@ func madeFrom(kind datadir.OriginKind, lost int, change func(*disks, *site)) fun
 func fromArchive(*disks, *site)      {}
 func fromSurvivor(d *disks, _ *site) { d.origin.History = 0 }
 func fromFile(d *disks, _ *site) {
-	d.origin.History, d.origin.Index, d.origin.Term, d.former = 0, 0, 0, nil
+	d.origin.History, d.origin.Index, d.origin.Term, d.previousIDs = 0, 0, 0, nil
 }
 
 var newcomers = map[string]newcomer{
@@ -85,14 +88,21 @@ var newcomers = map[string]newcomer{
 	},
 }
 
-// successionCase starts a newcomer beside an original that is running, killed or stopped.
-type successionCase struct{ newcomer, address, original string }
+// successionCase starts a new cluster on the archive of an original one, which has written some entries.
+type successionCase struct {
+	newcomer string // how the new cluster is made: a key of newcomers
+	at       string // its peer address: sameAddress or otherAddress
+	original string // "running", "killed", or "stopped" cleanly
+}
+
+// sameAddress is the peer address of the original cluster.
+const sameAddress, otherAddress = "a:1", "b:1"
 
 func (c successionCase) want() succession {
 	switch n := newcomers[c.newcomer]; {
 	case c.original == "running":
 		return rivalsHistory
-	case c.address == "a:1":
+	case c.at == sameAddress:
 		return n.here
 	default:
 		return n.elsewhere
@@ -108,7 +118,7 @@ func (c successionCase) start(t *testing.T) (original, next *site) {
 	case "stopped":
 		original.stop()
 	}
-	return original, w.start(newcomers[c.newcomer].disks(original), c.address)
+	return original, w.start(newcomers[c.newcomer].disks(original), c.at)
 }
 
 // settleTime covers a question, its objection timeout, and the first full backup.
@@ -172,7 +182,11 @@ func (c successionCase) checkRequests(next *site) {
 func TestSuccession(t *testing.T) {
 	for name, n := range newcomers {
 		forAll(func(choice *choices) {
-			c := successionCase{name, oneOf(choice, "a:1", "b:1"), oneOf(choice, "running", "killed", "stopped")}
+			c := successionCase{
+				newcomer: name,
+				at:       oneOf(choice, sameAddress, otherAddress),
+				original: oneOf(choice, "running", "killed", "stopped"),
+			}
 			original, next := c.start(t)
 			w := next.w
 			if c.original == "stopped" { // nobody could object
@@ -225,8 +239,10 @@ func checkPromotion(winner, loser *site) {
 func TestSuccessionWithEachFault(t *testing.T) {
 	long.Sweep(t)
 	for _, c := range []successionCase{
-		{"copy", "a:1", "killed"}, {"copy", "a:1", "running"}, {"restore", "b:1", "killed"},
-		{"older copy", "a:1", "stopped"},
+		{newcomer: "copy", at: sameAddress, original: "killed"},
+		{newcomer: "copy", at: sameAddress, original: "running"},
+		{newcomer: "restore", at: otherAddress, original: "killed"},
+		{newcomer: "older copy", at: sameAddress, original: "stopped"},
 	} {
 		for _, isSlow := range []bool{false, true} {
 			for at := 1; c.runWithFault(t, at, isSlow); at++ {
@@ -275,7 +291,7 @@ func (c successionCase) runWithFault(t *testing.T, at int, isSlow bool) bool {
 // TestGrowthIsAnObjection: 0.3.0 never objects. If its history grows after the question, it is still running.
 func TestGrowthIsAnObjection(t *testing.T) {
 	for _, name := range []string{"older copy", "rollback", "restore"} {
-		c := successionCase{name, "a:1", "running"}
+		c := successionCase{newcomer: name, at: sameAddress, original: "running"}
 		original, next := c.start(t)
 		original.kill()
 		next.w.run(2 * siteStep)
@@ -289,7 +305,7 @@ func TestGrowthIsAnObjection(t *testing.T) {
 
 // TestReplacedHistoryGrows: the claim records where the replaced history has ended, so that no restore ignores more.
 func TestReplacedHistoryGrows(t *testing.T) {
-	c := successionCase{"rollback", "a:1", "killed"}
+	c := successionCase{newcomer: "rollback", at: sameAddress, original: "killed"}
 	original, next := c.start(t)
 	w := next.w
 	w.run(settleTime)
@@ -306,7 +322,7 @@ func TestReplacedHistoryGrows(t *testing.T) {
 
 // TestMoveSurvivesACompaction during the wait for an objection, although that removes the proof.
 func TestMoveSurvivesACompaction(t *testing.T) {
-	c := successionCase{"copy", "b:1", "killed"}
+	c := successionCase{newcomer: "copy", at: otherAddress, original: "killed"}
 	original, next := c.start(t)
 	next.w.run(siteStep)
 	next.compacted = raft.Index(len(original.log))
@@ -316,7 +332,7 @@ func TestMoveSurvivesACompaction(t *testing.T) {
 
 // TestCompactedCopy cannot show that it continues the history, so it must not.
 func TestCompactedCopy(t *testing.T) {
-	c := successionCase{"older copy", "a:1", "killed"}
+	c := successionCase{newcomer: "older copy", at: sameAddress, original: "killed"}
 	original, next := c.start(t)
 	for range 3 {
 		next.write()
@@ -335,7 +351,11 @@ func TestCompactedCopy(t *testing.T) {
 // and waits twice as long.
 func TestMisplacedSoleMember(t *testing.T) {
 	forAll(func(choice *choices) {
-		c := successionCase{"copy", "a:1", oneOf(choice, "killed", "stopped")}
+		c := successionCase{
+			newcomer: "copy",
+			at:       sameAddress,
+			original: oneOf(choice, "killed", "stopped"),
+		}
 		_, next := c.start(t)
 		next.u.options.Advertise = oneOf(choice, "", "a:1", "b:1")
 		want := map[string]int{"killed": 5, "stopped": 1}[c.original]

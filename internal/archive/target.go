@@ -41,7 +41,11 @@ func (t Target) isAfter(p Point) bool {
 	return t.Index > p.Index || t.Revision > p.Revision || t.Time.After(p.Time)
 }
 
-// plan describes the full backup and the part of the log that restore a target.
+// plan describes the full backup and the part of the log that restore a target. With full backups at the indexes 100,
+// 400 and 700, the plan for index 520 has the one at 400 as its base, the segments after that, and 520 as last.
+//
+// A plan is made from names and a few objects, so a replay may still find an object lost. It then uses an overlapping
+// segment, or an earlier base with a longer log. It never ends short of the target without an error.
 type plan struct {
 	*backupHistory
 	base     int        // position in fulls

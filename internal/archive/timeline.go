@@ -27,8 +27,8 @@ type mark struct {
 
 	// Not stored in segments.
 	term   raft.Term
-	since  raft.Index // digest covers the entries after this one
-	digest Digest
+	since  raft.Index
+	digest Digest // the sum over the entries in (since, index], so the difference of two marks covers those between
 }
 
 func (m mark) point() Point {
@@ -43,7 +43,23 @@ func searchMarks(marks []mark, i raft.Index) int {
 // marksMax bounds a Timeline. At the bound its resolution is halved.
 const marksMax = 1 << 16
 
-// Timeline records when a member applied the entries that are not archived yet. Log entries have no time of their own.
+// Timeline records when a member applied the entries that are not archived yet. Log entries have no time of their own,
+// so a restore to a time uses these records, which the leader copies into each segment.
+//
+// A mark says that the log was applied up to an index by some time. With the marks
+//
+//	index   10         14         15
+//	time    12:00:00   12:00:01   12:00:09
+//
+// a restore to 12:00:05 ends with entry 14. That is right only if entry 15 was committed just before its mark. If this
+// member was paused or behind, a client may have been acknowledged at 12:00:02, and the restore would lack its write.
+//
+// So the timeline also keeps bounds, from the leader's commit index: at 12:00:01, nothing after entry 14 was committed.
+// An entry whose mark is more than lateAfter behind its bound, or that has no bound, is late. Entry 15 is then recorded
+// as late since 12:00:01, and a restore to a time from there up to its mark fails with ErrTimeUnknown.
+//
+// Invariant: a mark's time is never earlier than the moment at which its entries were applied. Marks are merged to
+// bound the memory, and the later one stays.
 type Timeline struct {
 	Now      func() time.Time
 	Revision func() int64 // of the state machine; may be nil
@@ -53,15 +69,17 @@ type Timeline struct {
 	isSuspended atomic.Bool // changed with mu held
 
 	mu       sync.Mutex
-	marks    []mark // ascending; never empty again after the first
-	coarse   uint   // there is at most one mark per 2^coarse milliseconds
-	archived raft.Index
-	late     []indexRange // ascending and disjoint: see lateAfter
+	marks    []mark       // ascending, from the last one at or before archived; never empty again after the first
+	coarse   uint         // there is at most one mark per 2^coarse milliseconds
+	archived raft.Index   // the log is archived up to here
+	late     []indexRange // the late entries; ascending and disjoint
 
-	bounds              []bound   // ascending; the first may be at or before the last mark
-	term                raft.Term // term of the last bound
+	bounds []bound   // ascending; the first may be at or before the last mark
+	term   raft.Term // term of the last bound
+	// On a follower: when the leader's last message arrived, and until when its messages give no bound. See Heard.
 	heardAt, staleUntil time.Time
-	led                 struct {
+	// On a leader: the arguments of the last call of Leads.
+	led struct {
 		term   raft.Term
 		commit raft.Index
 		own    bool // it has committed an entry of its term
@@ -231,7 +249,8 @@ func (t *Timeline) addBound(i raft.Index, at time.Time) {
 	}
 }
 
-// checkLate records the entries in (after, last] as late, unless they were committed just before now.
+// checkLate records the entries in (after, last] as late, unless they were committed just before now. It splits them at
+// the bounds, so that each range has the latest time before which none of its entries was committed.
 func (t *Timeline) checkLate(after, last raft.Index, now time.Time) {
 	for after < last {
 		for len(t.bounds) > 1 && t.bounds[1].index <= after {

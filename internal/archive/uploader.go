@@ -41,6 +41,12 @@ type Options struct {
 // Uploader archives one group on one member. One goroutine calls StepLog every LogInterval, and another one StepFull,
 // so that the log is archived during a full backup.
 //
+//	           on the leader                                    on a follower
+//	StepLog    polls the ownership records, locates the         asks the leader how far the log is archived, every
+//	           history if necessary, and uploads segments       followRounds rounds
+//	StepFull   audits and prunes, takes a full backup, and      writes a trial object
+//	           writes a trial object, each if it is due
+//
 // It only sequences its parts. Each part owns its state, and uses no part that is listed below it.
 type Uploader struct {
 	*shared

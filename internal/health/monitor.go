@@ -25,7 +25,7 @@ type Monitor struct {
 	waits     waits
 
 	wal, apply, replication queue
-	catchUp                 queue // after the start
+	catchUp                 queue // from commit to apply, while the member is starting: see trackStart
 	windows                 [Components]window
 	work                    ownWork
 	late                    time.Duration // the longest scheduling delay in this interval
@@ -78,14 +78,17 @@ func (m *Monitor) Track(p Progress, now time.Duration) {
 	m.replication.track(uint64(p.Committed), uint64(s.CommitIndex), now)
 }
 
-// trackStart ends the start once this member applies entries within a timeout of their commit. Under steady writes it
-// may never have applied all.
+// trackStart decides when report.IsStarting ends. After a restart a member replays its log and catches up, so it is far
+// behind for a while, and Track must not count that as a slow state machine or link. The start is over when the member
+// has applied all that is committed. Under steady writes that moment may never come, so it is also over when the member
+// applies an entry within a timeout of learning of its commit, and when it leads.
 func (m *Monitor) trackStart(p Progress, now time.Duration) {
-	if p.Status.Leader == 0 || p.Committed == 0 {
+	if p.Status.Leader == 0 || p.Committed == 0 { // it does not know yet how far behind it is
 		return
 	}
 	m.catchUp.track(uint64(p.Committed), uint64(p.Applied), now)
-	keepsUp := p.Applied >= p.Committed || m.catchUp.shortest > 0 && m.catchUp.shortest < m.timeout
+	hasShortDelay := m.catchUp.shortest > 0 && m.catchUp.shortest < m.timeout
+	keepsUp := p.Applied >= p.Committed || hasShortDelay
 	m.own.IsStarting = !keepsUp && p.Status.Role != raft.Leader
 }
 

@@ -17,8 +17,8 @@ type report struct {
 	IsResponse bool
 	SentAt     time.Duration // of the request, by the requester's clock
 	IsAlert    bool          // something is slow, so the receiver should measure its links in every interval
-	IsStarting bool
-	IsUnfit    bool // as in raft.Health
+	IsStarting bool          // see Monitor.trackStart
+	IsUnfit    bool          // as in raft.Health
 
 	Degraded, Stalled Component // never CPU, which a receiver rejects
 	Delays            Delays

@@ -165,7 +165,8 @@ func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error
 			"may be the last copy, and bootstrap a new cluster from that state", ErrCorrupt, g.host.config.Dir, index)
 	default:
 		return datadir.Mismatch(errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this "+
-			"log: %w; the two were not copied or restored together", g.host.config.Dir, index, term, err))
+			"log: %w; the two were not copied or restored together: put back the state machine's files that belong to "+
+			"this data directory, or replace this member", g.host.config.Dir, index, term, err))
 	}
 	g.position, g.hasPosition = directory.Position{Index: index, Term: term}, true
 	return nil
@@ -208,7 +209,8 @@ func checkInLog(s *raft.LogState, index raft.Index, term raft.Term) error {
 	case index > s.Last:
 		return fmt.Errorf("the log ends with entry %d", s.Last)
 	case index < s.First-1 && term > s.BaseTerm:
-		return fmt.Errorf("the log starts after it, with the earlier term %d", s.BaseTerm)
+		return fmt.Errorf("the log's later entry %d has the lower term %d, and terms never decrease", s.First-1,
+			s.BaseTerm)
 	//mutant:false state-of-another-log-accepted
 	case index >= s.First-1 && !directory.Holds(*s, snapshot.Meta{Index: index, Term: term}):
 		return errors.New("the log has an entry of another term there")

@@ -272,7 +272,7 @@ func TestDurableElsewhere(t *testing.T) {
 		}, "another term", 0},
 		{"of another history, before the log", true, func(k *diskState, _, _ raft.Index) {
 			k.Index, k.Term = 2, k.Term+1
-		}, "with the earlier term", 0},
+		}, "has the lower term", 0},
 		{"without a term", true, func(k *diskState, _, _ raft.Index) { k.Term = 0 }, "start at 1", 0},
 		{"without an entry", true, func(k *diskState, _, _ raft.Index) { k.Index = 0 }, "start at 1", 0},
 	} {

@@ -117,13 +117,19 @@ func (r *Retrier) CloseIdle() { r.store.CloseIdle() }
 // Pace implements Store.
 func (r *Retrier) Pace() Pace { return r.store.Pace() }
 
-// request is an idempotent call of a store.
+// request is an idempotent call of a store. It is repeated at two levels:
+//
+//   - An attempt (hedged) sends the request. While that makes no progress, it sends copies beside it, and takes the
+//     first final result. That covers a lost response or a dead connection.
+//   - retry makes further attempts after one has failed, with growing pauses. That covers an outage of the store.
+//
+// A result is final if another attempt cannot change it: see IsFinal.
 type request[V any] struct {
 	retrier  *Retrier
 	send     func(context.Context) (V, error)
 	timeouts timeouts
-	latency  *latency
-	isUpload bool
+	latency  *latency // of the earlier requests of its kind, from which the delay before a copy follows
+	isUpload bool     // see firstFinal
 }
 
 // newRequest returns a request that an application's store must complete within limit.
@@ -132,28 +138,32 @@ func newRequest[V any](r *Retrier, l *latency, limit time.Duration, send func(co
 	return request[V]{retrier: r, send: send, timeouts: t, latency: l}
 }
 
-// retry sends the request until its result is final, or the retry timeout has passed.
+// retry makes attempts until one has a final result, or the store has failed for the retry timeout. It then returns the
+// last attempt's result. The pauses have jitter, and double from pauseMin to pauseMax.
 func (q request[V]) retry(ctx context.Context) (V, error) {
 	r := q.retrier
-	if r.isImpatient {
+	if r.isImpatient { // an attempt without progress ends after the time for one copy
 		q.timeouts.metered = min(q.timeouts.metered, 2*q.timeouts.hedge)
 	}
-	var failedAt time.Time
+	var failingSince time.Time
 	pause := pauseMin
 	for attempt := 1; ; attempt++ {
 		value, err := q.hedged(ctx)
-		if err == nil || isMissing(err) || errors.Is(err, ErrBusy) {
+		if err == nil || isMissing(err) || errors.Is(err, ErrBusy) { // the store is reachable: see currentTimeout
 			r.observed.responses.Add(1)
 		}
-		now := r.scheduler.Now()
-		hasStalled := err == ErrStalled // and so it has been repeated for progressTimeout already
-		if attempt == 1 && hasStalled {
-			failedAt = now.Add(-progressTimeout)
-		} else if attempt == 1 {
-			failedAt = now
+
+		// An attempt that has stalled has sent copies for up to progressTimeout. So that time counts towards the retry
+		// timeout, and the copies stand for attemptsMin.
+		now, hasStalled := r.scheduler.Now(), err == ErrStalled
+		if attempt == 1 {
+			failingSince = now
+			if hasStalled {
+				failingSince = now.Add(-progressTimeout)
+			}
 		}
 		hasTriedEnough := attempt >= attemptsMin || hasStalled
-		hasTimedOut := hasTriedEnough && now.Sub(failedAt)+pause > r.currentTimeout()
+		hasTimedOut := hasTriedEnough && now.Sub(failingSince)+pause > r.currentTimeout()
 		//mutant:true archive-no-backoff
 		if IsFinal(err) || hasTimedOut {
 			return value, err
@@ -166,6 +176,8 @@ func (q request[V]) retry(ctx context.Context) (V, error) {
 	}
 }
 
+// currentTimeout returns the retry timeout. It is short for a store that has never responded: a wrong address must not
+// take minutes to report.
 func (r *Retrier) currentTimeout() time.Duration {
 	if r.Responses() == 0 {
 		return fastRetryMax

@@ -64,8 +64,9 @@ func (GoScheduler) Wait(timeout time.Duration, a, b <-chan struct{}) {
 type Future[V any] struct {
 	scheduler Scheduler
 	done      chan struct{}
-	value     V     // valid once done is closed
-	err       error // likewise
+	// The call's results, which are valid once done is closed.
+	value V
+	err   error
 }
 
 // Start calls f concurrently.
