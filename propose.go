@@ -23,7 +23,7 @@ func (n *Node[C, R]) Propose(ctx context.Context, command C) (Result[R], error) 
 }
 
 // Retryable reports whether a call that has failed with err should be repeated, with a new context, on any member. If
-// so, that is safe, and may succeed. A service passes the answer on to its client, for example as HTTP status 503.
+// so, that is safe, and may succeed. A service passes the result on to its client, for example as HTTP status 503.
 //
 // It is for the errors of Node.ProposeOnce, Node.Propose, Node.Read and sessions. It is false for:
 //

@@ -40,6 +40,8 @@ func (m *member) change(ctx context.Context, q request, g node.Group) *failure {
 	}
 }
 
+// attempt tries a change once. It returns nil also if the members are already as requested, so that a request can be
+// repeated.
 func (m *member) attempt(ctx context.Context, q request, g node.Group) *failure {
 	c, s := q.Change, g.Status()
 	id := balsa.NodeID(c.Member)

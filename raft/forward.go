@@ -25,9 +25,9 @@ type forwards struct {
 	stream         uint64    // the stream number, or zero if no stream is open
 	lastSeq        uint64    // of its last message
 	unacknowledged []forward // unacknowledged messages, oldest first
-	bytes          uint64    // of unanswered
+	bytes          uint64    // of unacknowledged
 
-	sent int // how many of unanswered are in flight, as far as this server knows
+	sent int // how many of unacknowledged are in flight, as far as this server knows
 	// probing is set after a broken connection: only the oldest message is sent until there is a response. Otherwise
 	// all of them would be queued again for each attempt to connect.
 	probing bool

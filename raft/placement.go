@@ -38,7 +38,8 @@ const (
 	reasons
 )
 
-// situation is what a leader knows about itself.
+// situation is what a leader knows about itself when it decides whether another voter should lead: the input of
+// chooseLeader, besides the candidates. Raft.situation computes it.
 type situation struct {
 	Health
 	priority uint8

@@ -5,11 +5,12 @@ import "cmp"
 // Avoiding and resolving split votes: not in the thesis, which relies on timeouts that are spread over many round
 // trips. "Split votes" in the package documentation has the argument. These rules change only when a server campaigns.
 
-// rivals is the state of these rules since a leader was last known.
+// rivals is what a server remembers of the other candidates since it last knew a leader. It lets one with a better
+// chance campaign first, and backs off after a split vote.
 type rivals struct {
 	deferredFor Term // this server has let another campaign first for this term
 	splitIn     Term // it was one of several candidates of this term
-	splits      int
+	splits      int  // the number of split votes, on which the backoff depends
 	// campaignTicks is how long its last pre-vote and the fsync of its vote took. A rival's votes take about as long.
 	campaignTicks int
 }

@@ -181,6 +181,7 @@ func (m ForwardChange) validate() string {
 	return ""
 }
 
+// validate returns why no correct leader sends m, or "".
 func (m AppendEntries) validate(from NodeID) string {
 	switch {
 	case m.Term == 0:

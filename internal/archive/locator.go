@@ -12,8 +12,8 @@ import (
 )
 
 // locator finds the history that this member's log continues, and the cursor at its end. StepLog drives it. locate
-// reads the whole catalog, so it runs only after an election, a failure, or a sign that another process uses the
-// archive.
+// reads the whole catalog, so a leader calls it only after an election, a failure, or a sign that the archive has
+// changed.
 //
 //  1. It finds the candidates: the histories that this cluster, or a copy of its disks, has written.
 //  2. A leader confirms that it still leads, and so has applied all that its cluster has archived.

@@ -35,6 +35,9 @@ func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
 	return r
 }
 
+// run is the goroutine of StepLog. Each event of the select chooses the next step. After a step it starts StepFull on a
+// second goroutine, if that has work and is not running yet. steps ends at Flush, which then uploads through r.calls,
+// and ctx ends at Stop.
 func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 	defer close(r.done)
 	defer r.archive.Store.CloseIdle()
@@ -47,7 +50,7 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	busy := make(chan struct{}, 1)
+	busy := make(chan struct{}, 1) // full while StepFull runs
 	ticker := time.NewTicker(r.options.LogInterval)
 	defer ticker.Stop()
 	var polls <-chan time.Time

@@ -155,6 +155,7 @@ func (s *segment) encode() []byte {
 	return b
 }
 
+// decodeSegment is the inverse of segment.encode. It checks the payload against the header h.
 func decodeSegment(h header, plain []byte) (*segment, error) {
 	s, d := &segment{header: h}, uvarint.Reader{}
 	s.entries, d.Rest, d.Err = wire.Entries(plain)

@@ -53,6 +53,8 @@ type plan struct {
 	revision int64      // or at this revision, if it is not zero
 }
 
+// plan chooses the history, the full backup and the last index for a target. For the newest state it also fails if the
+// log ends before an index that a leader has recorded as restorable: the last objects have then been deleted.
 func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 	p.backupHistory, err = c.pick(ctx, t.History)
 	if err == nil {

@@ -47,6 +47,8 @@ func (g *applierGroup) checkpoint(w *checkpointWork) {
 	g.host.sender.AddCheckpoint(g.shared.sending, result)
 }
 
+// takeCheckpoint has the state machine checkpoint its files, and adds the header that a receiver needs to use them as
+// the snapshot m.
 func (g *applierGroup) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error) {
 	applied := g.position
 	if !g.hasPosition {

@@ -89,8 +89,8 @@ func (g *applierGroup) restoreState(state io.Reader, m snapshot.Meta) error {
 	return cmp.Or(r.Err, g.recordRestore(m, err))
 }
 
-// recordRestore tells the next start whether a durable state machine has a partial state. err is the result of its
-// restore from m.
+// recordRestore records for the next start whether a durable state machine has a partial state. err is the result of
+// its restore from m.
 func (g *applierGroup) recordRestore(m snapshot.Meta, err error) error {
 	if errors.Is(err, restoremethod.ErrIncomplete) {
 		return errors.Join(err, g.markPartial(m))

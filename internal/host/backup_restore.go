@@ -14,7 +14,7 @@ import (
 // Restore makes dir the data directory of a member that bootstraps from a backup: see Bootstrap. An invalid header is
 // an error before anything is changed. An invalid body leaves a directory in which no member can start.
 //
-// Restore takes the state and its log position from the backup. Set the other fields of begins as for Bootstrap.
+// Restore takes the state and its log position from the backup. Set the other fields of bootstrap as for Bootstrap.
 func Restore(fsys vfs.FS, dir string, bootstrap BootstrapData, from io.Reader) (Backup, Identity, error) {
 	r, err := ReadBackup(from)
 	if err != nil {

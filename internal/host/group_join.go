@@ -108,7 +108,8 @@ func (j *joining) open() error {
 		return err
 	}
 	g.starting.Store(h.config.Resume.AwaitVoters && state.Last > 0)
-	// A crash after Remove may have left a history. A repair keeps it, to detect a leader that lacks the lost entries.
+	// A crash after Remove may have left revert evidence. A repair keeps it, to detect a leader that lacks the lost
+	// entries.
 	if state.Last == 0 && !tombstone.Repair {
 		h.reverts.Forget(g.id)
 	}

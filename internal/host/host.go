@@ -154,7 +154,7 @@ func (h *Host) checkLog(err error) {
 	}
 }
 
-// flushReverts writes the history at shutdown, when no part is running.
+// flushReverts writes the revert detector's evidence at shutdown, when no part is running.
 func (h *Host) flushReverts() {
 	if h.transport != nil && h.Err() == nil {
 		h.shard.recordCommits()

@@ -45,7 +45,7 @@ func (h *Host) Bind(cluster uint64, disk vfs.FS, commit func() error) error {
 	if err == nil {
 		err = commit()
 	}
-	if err == nil { // the staged history has no cluster ID, so the next start would ignore it
+	if err == nil { // the staged evidence has no cluster ID, so the next start would ignore it
 		err = h.reverts.WriteStarts(disk, datadir.Identity(id))
 	}
 	if err != nil {

@@ -73,7 +73,9 @@ func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation u
 	return admission.Rejects(g.confirmations.incarnationOf(m), incarnation, g.isSelf(self) || g.takesPart.Load())
 }
 
-// ignores reports whether the group must drop a message, although the host has admitted its sender.
+// ignores reports whether the group must drop a message, although the host has admitted its sender. A connection serves
+// all groups, but each group has its own record of the sender's data directory. One that has recorded another directory
+// must not count its votes or acknowledgements, because it lacks what the old one had stored.
 func (g *Group) ignores(from raft.NodeID, m raft.Message) bool {
 	//mutant:false fenced-peer-heard
 	if g.isFenced(from) {

@@ -29,6 +29,7 @@ func newSnapshotter() *Snapshotter {
 
 func (s *Snapshotter) put(work snapshotWork) { s.pool.Put(&work.group.toSnapshot, work) }
 
+// snapshotWork is one item of a group's queue in the snapshotter: usually a pinned state to write.
 type snapshotWork struct {
 	group     *Group
 	meta      snapshot.Meta

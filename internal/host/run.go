@@ -52,7 +52,8 @@ func (h *Host) onceBound(run func()) {
 	}
 }
 
-// yieldToCallers yields to callers that have been notified of their outcomes.
+// yieldToCallers lets the callers run that have just been notified of their outcomes, so that their next commands reach
+// the shard as one batch: see yieldEvery.
 func (a *Applier) yieldToCallers(callers int) {
 	start := time.Now()
 	for range min((callers+yieldEvery-1)/yieldEvery, yieldsMax) {

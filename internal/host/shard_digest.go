@@ -32,19 +32,19 @@ const (
 type digestCheck struct {
 	*digests
 	peers    []digestPeer
-	compared uint64 // the id of the history that peers refers to
+	compared uint64 // the id of the series that peers refers to
 }
 
 // digestPeer is the state of the comparison with another member. Times are Shard.ticks, which skip a pause of the
 // process.
 type digestPeer struct {
 	id          raft.NodeID
-	acked       raft.Index // it has acknowledged the local history up to this index
+	acked       raft.Index // it has acknowledged the local series up to this index
 	attempts    int        // requests since its last report
 	requestedAt uint64
 
 	series digest.Series // its last report; the sums are kept only while there is a mismatch with some member
-	// differing is kept across later reports of the same history, which may no longer have sums near these entries.
+	// differing is kept across later reports of the same series, which may no longer have sums near these entries.
 	differing []digest.Range
 	since     uint64 // when the mismatch was first seen
 	outvoted  bool   // a majority has decided against it
@@ -89,7 +89,7 @@ func (s *Shard) checkDigests() {
 	}
 }
 
-// checkDigests sends the history to the members that have not acknowledged all of it, and to all during a mismatch.
+// checkDigests sends the series to the members that have not acknowledged all of it, and to all during a mismatch.
 func (g *shardGroup) checkDigests() {
 	d, s := &g.digests, g.shard
 	if g.shared.Err() != nil {
@@ -113,7 +113,7 @@ func (g *shardGroup) checkDigests() {
 	g.reportUnresolved(mismatch)
 }
 
-// updateDigestPeers updates the peers after a membership change or a history reset. The caller holds digests.mu.
+// updateDigestPeers updates the peers after a membership change or a reset of the series. The caller holds digests.mu.
 func (g *shardGroup) updateDigestPeers() {
 	d, c := &g.digests, g.shared.configuration.Load()
 	if d.compared != d.series.ID {
@@ -138,7 +138,7 @@ func (g *shardGroup) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID)
 	d.mu.Lock()
 	d.series.Thin()
 	r := digest.Report{Kind: kind, Acked: acked, Series: d.series}
-	r.ID += g.shared.origin // or peers could not tell the histories of two starts apart
+	r.ID += g.shared.origin // or peers could not tell the series of two starts apart
 	encoded := r.Encode()
 	d.mu.Unlock()
 	for _, id := range to {
@@ -164,7 +164,7 @@ func (g *shardGroup) receiveDigests(from raft.NodeID, m raft.Digests) {
 	}
 }
 
-// compareDigests compares a report with the local history. If this member differs from a majority, it returns where.
+// compareDigests compares a report with the local series. If this member differs from a majority, it returns where.
 func (g *shardGroup) compareDigests(from raft.NodeID, r *digest.Report) (wrong *digest.Range) {
 	d := &g.digests
 	d.mu.Lock()

@@ -25,7 +25,7 @@ type shardGroup struct {
 	isHeld     bool // see shard_hold.go
 
 	// Proposals that have not been submitted to the core yet.
-	held         []*Proposal
+	held         []*Proposal // not passed to the core yet
 	heldBytes    int
 	heldFenced   bool            // some may have a LeaderTerm
 	ordered      int             // how many of them may have an Order

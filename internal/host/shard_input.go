@@ -121,6 +121,8 @@ func (in *input) reject(err error) {
 	}
 }
 
+// receive handles a peer's message. Forwarded proposals wait for the next batch, and the messages of a repair go to the
+// fetch. Any other goes to the core, unless the group drops it, must probe its disk first, or is still starting.
 func (s *Shard) receive(g *shardGroup, in *input) {
 	if g.withholds(in.message) {
 		return

@@ -42,9 +42,9 @@ func (g *shardGroup) pipelineDepth() int {
 	return p.depth
 }
 
-// isReadPipelineFull reports whether new reads must wait. On a long link a step may start a request after each
-// batchInterval in any case. Otherwise a burst would fill the pipeline, and the next read would wait for most of a
-// round trip.
+// isReadPipelineFull reports whether new reads must wait for the ReadIndex requests in flight. With a depth of one,
+// they wait for any. On a long link they wait if the depth is reached, but only until batchInterval after the last
+// request. Otherwise a burst would fill the pipeline, and the next read would wait for most of a round trip.
 func (g *shardGroup) isReadPipelineFull(now time.Duration) bool {
 	s := &g.readers
 	switch {

@@ -29,8 +29,9 @@ func (g *shardGroup) hold(p *Proposal) {
 	g.held = append(g.held, p)
 }
 
-// dropFinished drops abandoned proposals once they make up most of the held bytes. Otherwise callers that keep retrying
-// while there is no leader would exhaust the memory.
+// dropFinished removes the proposals whose callers have given up from held, which waits to be passed to the core. It
+// does so once they make up most of its bytes: pendingBytes counts only those with a caller. Otherwise callers that
+// keep retrying while there is no leader would exhaust the memory.
 func (g *shardGroup) dropFinished() {
 	g.shared.mu.Lock()
 	defer g.shared.mu.Unlock()

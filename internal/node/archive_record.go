@@ -18,7 +18,8 @@ const (
 	delayPerGroup   = time.Millisecond
 )
 
-// backupRecord is a process's copy of datadir.Facts.BackedUp. It is safe for concurrent use.
+// backupRecord is a process's copy of datadir.Facts.BackedUp: for each group, the archive that is known to have had a
+// backup of it. See archive.Marker for its use. It is safe for concurrent use.
 type backupRecord struct {
 	fs     vfs.FS
 	dir    string
@@ -55,6 +56,7 @@ func (r *backupRecord) remove(group raft.GroupID) {
 	})
 }
 
+// change calls edit on the loaded record, and writes the result at once or after a delay: see promptGroupsMax.
 func (r *backupRecord) change(edit func() (hasChanged bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

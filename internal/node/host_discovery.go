@@ -11,8 +11,9 @@ import (
 
 func (p *shared) tracker() *discovery.Tracker { return p.runtime.Host.Discovery() }
 
-// discoverGroups completes the replacement of this host, if it needs one. Then it announces the groups that list this
-// host and are not started, until the host stops.
+// discoverGroups announces the groups that list this host and are not started, until the host stops. A host that has
+// lost its data directory no longer knows its groups. So it first has itself replaced, and sweeps: it asks every other
+// host for the groups that list it.
 func (h *Host) discoverGroups() {
 	p := h.hosts.shared
 	p.runtime.ReplaceSelf(func() error {

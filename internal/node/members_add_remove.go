@@ -53,7 +53,7 @@ func (n *Node[C, R]) changeMember(ctx context.Context, want raft.Member) error {
 		case hasTarget(existing, want) && (started || now.Apart || !amendable(now)):
 			started = true
 			return fmt.Sprintf("member %x to become a %v", want.ID, want.Suffrage), nil
-		case started: // another attempt would undo the later call
+		case started: // the target was set, and a later call has changed it: another attempt would undo that call
 			return "", errorf("%w: member %x was changed again", host.ErrSuperseded, want.ID)
 		case !amendable(now):
 			return "the ChangeMembers in progress to complete or be canceled", nil

@@ -34,7 +34,7 @@ func (n *Node[C, R]) awaitReplay(ctx context.Context) (*Node[C, R], error) {
 	return nil, errors.Join(errorf("balsa: the replay of the log has stopped: %w", err), n.Abort())
 }
 
-// isStoppedByPeer reports whether a member has stopped because of what another one has told it. That can happen at any
+// isStoppedByPeer reports whether a member has stopped because of what another one has reported. That can happen at any
 // time after the start, so Node.Done reports it. Otherwise the speed of the replay would decide where a program has to
 // handle it.
 func isStoppedByPeer(err error) bool {

@@ -23,7 +23,7 @@ func (s *starter[C, R]) inspect(attempt *startup.Attempt) (datadir.State, error)
 }
 
 // inspectBesideEtcd never reads etcd's files. They stop the library only if it would start an empty cluster in their
-// place, or if a migration has begun to move them.
+// place, or if a migration has started to move them.
 func inspectBesideEtcd(fsys vfs.FS, dataDir string, mode startup.Mode) (_ datadir.State, ignoresEtcd bool, _ error) {
 	dir, err := datadir.Find(fsys, dataDir)
 	if err != nil {

@@ -51,7 +51,7 @@ type Object struct {
 	Version string
 }
 
-// Pace says how often a leader repeats the requests that only look for changes and damage.
+// Pace says how often a leader repeats the requests that only look for changes and corruption.
 // docs/internals/data-integrity.md has the resulting times.
 type Pace struct {
 	// ListsRecords makes each poll list the ownership records, instead of requesting only the next signal. That also

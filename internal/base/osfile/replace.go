@@ -34,7 +34,8 @@ func CheckReplaceable(name string) error {
 // linksMax is the number of symbolic links that Linux follows. A longer chain leads nowhere.
 const linksMax = 40
 
-// isDescriptorDir uses no regular expression, whose package would take the playground's binary past its size limit.
+// isDescriptorDir reports whether the entries of dir stand for open file descriptors. It uses no regular expression,
+// whose package would take the playground's binary past its size limit.
 func isDescriptorDir(dir string) bool {
 	return slices.ContainsFunc([]string{"/dev/fd", "/proc/*/fd", "/proc/*/task/*/fd"}, func(pattern string) bool {
 		matches, _ := path.Match(pattern, dir) // the patterns are valid

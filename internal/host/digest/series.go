@@ -16,14 +16,22 @@ type Digest struct {
 	Sum     uint64
 }
 
-// Series has running sums of the digests of consecutive entries. The difference of two sums depends only on the
-// entries between them, so members can compare it although they started to sum at different indexes.
+// Series has running sums of the digests of consecutive entries. The difference of two sums depends only on the entries
+// between them, so members can compare it although they started to sum at different indexes:
+//
+//	index      64   96   128   160
+//	member 1   10   25   31    50
+//	member 2        0    6     29
+//	offset          25   25    21
+//
+// The offset changes between 128 and 160, so the two have applied an entry in that range differently.
 type Series struct {
-	ID      uint64 // changes whenever the sums start over
-	Version uint32
+	ID      uint64       // changes whenever the sums start over
+	Version uint32       // of the digests, which are comparable only within one; zero before the first
 	Sums    []RunningSum // by ascending index
 }
 
+// RunningSum is the sum of the digests from the start of a Series up to an index.
 type RunningSum struct {
 	Index raft.Index
 	term  raft.Term // the term of the first command from Index on; zero in the first sum
@@ -95,7 +103,7 @@ func (r Range) String() string {
 	return datadir.Divergence{After: r.After, Last: r.Last}.Entries()
 }
 
-// Compare returns the range in which two histories are comparable, and the parts of it in which they differ.
+// Compare returns the range in which two series are comparable, and the parts of it in which they differ.
 func (h *Series) Compare(o *Series) (common Range, differing []Range) {
 	if h.Version != o.Version {
 		return common, nil
@@ -123,7 +131,7 @@ func (h *Series) Compare(o *Series) (common Range, differing []Range) {
 	return common, differing
 }
 
-// Agrees reports whether two histories are known to be equal in all of r.
+// Agrees reports whether two series are known to be equal in all of r.
 func (h *Series) Agrees(o *Series, r Range) bool {
 	common, differing := h.Compare(o)
 	return common.After <= r.After && r.Last <= common.Last &&

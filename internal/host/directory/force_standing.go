@@ -74,7 +74,7 @@ func (f DataDir) isInEveryQuorum() bool {
 	return true
 }
 
-// recordForced tells a server to start a new history, and whether the old leases can stay.
+// recordForced records that a server must start a new history, and whether the old leases can stay.
 func (f DataDir) recordForced(fsys vfs.FS, dir string) error {
 	s, err := standingIn(fsys, dir) // again, because the caller's check may have recorded a doubt
 	if err != nil {

@@ -26,7 +26,14 @@ type Pool[W any] struct {
 	starting   bool // a worker was spawned or woken, and has not looked for work yet
 }
 
-// FIFO is a queue of work that runs in order. The zero value is empty. Pool.mu guards it.
+// FIFO is a queue of work that runs in order. The zero value is empty. Pool.mu guards it. It is in one of three states:
+//
+//	idle     no work, and not scheduled
+//	ready    in Pool.ready, where it waits for a worker
+//	served   one worker has taken its work, and further work collects meanwhile
+//
+// When the worker is done, the FIFO is idle again, or goes to the end of Pool.ready, so that a busy group starves no
+// other.
 type FIFO[W any] struct {
 	work      []W
 	scheduled bool // it is in ready, or a worker is serving it

@@ -13,13 +13,13 @@ import (
 
 // If none of its peers can detect it, a reverted member may help to elect a leader that is missing a committed entry. A
 // member that still has the entry must then keep it. The core rejects such a leader, but it forgets its commit index at
-// a restart. So the history stores a recent one. Join replays the log up to it, and the host enforces it until the
+// a restart. So the detector stores a recent one. Join replays the log up to it, and the host enforces it until the
 // core has passed it.
 
 // commitsMax bounds the groups whose commit index is stored. Further ones forget it at a restart.
 const commitsMax = 1 << 16
 
-// knownCommit is a group's commit index in the history.
+// knownCommit is a group's commit index in the stored evidence.
 type knownCommit struct {
 	datadir.Commit
 	log *raft.LogState // as recovered; nil once the core knows that Commit is committed
@@ -33,7 +33,7 @@ func (d *Detector) findCommit(id raft.GroupID) (int, bool) {
 
 // loadCommit loads the commit index from before this Join.
 func (g *Group) loadCommit(log raft.LogState) {
-	d := g.history
+	d := g.detector
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	i, ok := d.findCommit(g.id)
@@ -43,7 +43,7 @@ func (g *Group) loadCommit(log raft.LogState) {
 	}
 }
 
-// RecordCommit copies the core's commit index to the history.
+// RecordCommit copies the core's commit index to the detector.
 func (g *Group) RecordCommit() {
 	index, term := g.raft.DurableCommit()
 	if index <= g.known.Index {
@@ -53,10 +53,10 @@ func (g *Group) RecordCommit() {
 	g.known = knownCommit{Commit: c}
 	// A member that has always been alone needs no record, and so no write: its whole log is committed.
 	members := g.raft.Configuration().Members
-	isAlone := len(members) == 1 && members[0].ID == g.history.config.identity().Member &&
+	isAlone := len(members) == 1 && members[0].ID == g.detector.config.identity().Member &&
 		g.raft.Configuration().Change == 0
 	if len(members) > 0 && !isAlone {
-		g.history.storeCommit(c)
+		g.detector.storeCommit(c)
 	}
 }
 

@@ -15,14 +15,14 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Host is what a History needs of its member.
+// Host is what a Detector needs of its member.
 type Host interface {
 	Identity() directory.Identity
 	// Halt stops the member, because its directory must not be used again.
 	Halt(err error)
 }
 
-// Config is the directory of a History.
+// Config is the directory of a Detector.
 type Config struct {
 	FS     vfs.FS
 	Dir    string
@@ -44,27 +44,36 @@ func (c *Config) ignoreCorrupt(err error) error {
 }
 
 const (
-	// startsMax bounds the starts in the history. The oldest is dropped, and stamps of it are no longer checked.
+	// startsMax bounds the stored starts. The oldest is dropped, and stamps of it are no longer checked.
 	startsMax = 256
 	// peerStampsMax bounds the peers whose stamps are kept. The first is dropped, until it sends another one.
 	peerStampsMax = 1 << 10
 )
 
-// Detector implements stamp.Tracker, and owns the files "history" and "stopped".
+// Detector finds out whether this member's directory was reverted, and helps its peers to do so. It implements
+// stamp.Tracker, and owns the files "history" (datadir.RevertEvidence) and "stopped".
+//
+// Suppose that a member has run as start A, and that its directory was copied at WAL position 400. It went on to
+// position 900, and a peer has kept the stamp (900, A). Then the copy is put back, and runs as start B:
+//
+//	starts    A after position 0, B after position 400
+//
+// The peer returns (900, A) in the next handshake. Either the WAL ends before 900, or B has written that position. Both
+// prove that a durable batch is lost, so the member stops.
 type Detector struct {
 	config   Config
 	starts   []datadir.Start // constant after RecordStart; the last is this start
 	position atomic.Uint64   // WAL position of the writer's latest batch; zero before the first
 
-	mu         sync.Mutex // never held during I/O
-	peers      []datadir.PeerStamp
-	commits    []datadir.Commit
-	prints     []lineage.Fingerprint
+	mu         sync.Mutex            // never held during I/O
+	peers      []datadir.PeerStamp   // what this member returns to each peer in a handshake
+	commits    []datadir.Commit      // see commit.go
+	prints     []lineage.Fingerprint // of its own committed entries, oldest first: see fork.go
 	unsaved    []lineage.Fingerprint // see unsaved.go
 	forks      []fork
 	forked     atomic.Bool // forks may not be empty
 	peerPrints []peerPrints
-	dirty      bool
+	dirty      bool // the evidence has changed since the last Flush
 
 	markerMu sync.Mutex // guards stopped, and its file
 	stopped  datadir.Stopped
@@ -72,7 +81,7 @@ type Detector struct {
 
 	diverged sync.Map // the incarnations of the peers that a majority has decided against, by raft.NodeID
 
-	failing bool // owned by the caller of Flush
+	failing bool // the last Flush has failed, and has logged that; owned by its caller
 }
 
 var (
@@ -122,7 +131,7 @@ func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 	return append(starts[max(0, len(starts)+1-startsMax):], next)
 }
 
-// Flush writes the history if it has changed. A failure is not fatal, because an outdated history is still true.
+// Flush writes the evidence if it has changed. A failure is not fatal, because outdated evidence is still true.
 func (d *Detector) Flush() {
 	d.mu.Lock()
 	if !d.dirty && !d.failing {
@@ -141,7 +150,7 @@ func (d *Detector) Flush() {
 	d.failing = err != nil
 }
 
-// Forget drops the history of a removed group.
+// Forget drops the evidence of a removed group.
 func (d *Detector) Forget(id raft.GroupID) {
 	d.mu.Lock()
 	if i, ok := d.findCommit(id); ok {

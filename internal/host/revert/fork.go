@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A reverted member forgets its vote, so the next election often repeats a term. Both histories then have entries with
+// A reverted member forgets its vote, so the next election often repeats a term. Both logs then have entries with
 // the same index and term, which Raft assumes to be equal. Nor does Raft notice if a snapshot of one replaces the
 // other. So each handshake compares some committed entries: the last one, and the no-op and the first command of recent
 // terms. A command's header has a random number, so it differs between two elections.
@@ -35,7 +35,7 @@ type peerPrints struct {
 
 // loadFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
 func (g *Group) loadFingerprint(last raft.Index) {
-	d := g.history
+	d := g.detector
 	g.prints.recovered = last
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,11 +66,12 @@ func (g *Group) Fingerprint(entries []raft.Entry) {
 
 func (g *Group) recordFingerprint(f lineage.Fingerprint) {
 	if len(g.raft.Configuration().Members) > 1 {
-		g.history.storeFingerprint(f, f.Index <= g.prints.recovered)
+		g.detector.storeFingerprint(f, f.Index <= g.prints.recovered)
 	}
 }
 
-// storeFingerprint adds f. If its entry was recovered from the WAL, earlier handshakes missed it, so it is compared
+// storeFingerprint adds f to the fingerprints that handshakes compare, and drops the oldest at the limit. If its entry
+// was recovered from the WAL, the handshakes since the start have missed it, so it is compared with their fingerprints
 // now.
 func (d *Detector) storeFingerprint(f lineage.Fingerprint, recovered bool) {
 	d.mu.Lock()
@@ -132,8 +133,8 @@ func withoutGroup(prints []lineage.Fingerprint, id raft.GroupID) []lineage.Finge
 	return slices.DeleteFunc(prints, func(f lineage.Fingerprint) bool { return f.Group == id })
 }
 
-// isFromForkedLeader reports whether m is from the leader of another history. Only the member that would follow stops,
-// so one of the two histories stays available.
+// isFromForkedLeader reports whether m is from the leader of a log that has forked from this one. Only the member that
+// would follow stops, so one of the two logs stays available.
 func (g *Group) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
 	request, ok := m.(raft.AppendEntries)
 	if !ok {
@@ -143,7 +144,7 @@ func (g *Group) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
 	if hasOtherEntry(&request, g.prints.latest) || hasOtherEntry(&request, g.prints.unsaved) {
 		return true
 	}
-	return g.history.forked.Load() && request.Term >= g.raft.Term() && g.IsForkedFrom(from)
+	return g.detector.forked.Load() && request.Term >= g.raft.Term() && g.IsForkedFrom(from)
 }
 
 // hasOtherEntry reports whether a request has an entry with the index and the term of own, but with another content.
@@ -159,7 +160,7 @@ func hasOtherEntry(request *raft.AppendEntries, own lineage.Fingerprint) bool {
 // IsForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state
 // machine is faulty, and ErrDiverged would cause the only copy of a lost write to be replaced.
 func (g *Group) IsForkedFrom(peer raft.NodeID) bool {
-	d := g.history
+	d := g.detector
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.findFork(peer, g.id) != nil

@@ -15,16 +15,16 @@ type Core interface {
 
 // Group records what one group has committed, and checks its leaders against that.
 type Group struct {
-	history *Detector
-	id      raft.GroupID
-	raft    Core
-	known   knownCommit
-	prints  fingerprinter
+	detector *Detector
+	id       raft.GroupID
+	raft     Core
+	known    knownCommit
+	prints   fingerprinter
 }
 
 // Join returns the Group of a log that was just recovered.
 func (d *Detector) Join(id raft.GroupID, log raft.LogState, entries lineage.EntryReader, core Core) Group {
-	g := Group{history: d, id: id, raft: core}
+	g := Group{detector: d, id: id, raft: core}
 	//mutant:skip commit-forgotten-on-restart
 	g.loadCommit(log)
 	g.loadFingerprint(log.Last)
@@ -56,7 +56,7 @@ func (g *Group) Recovered() raft.Index { return g.known.Index }
 
 // Committed returns the last commit index that was recorded, even if the log has lost that entry.
 func (g *Group) Committed() raft.Index {
-	d := g.history
+	d := g.detector
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if i, ok := d.findCommit(g.id); ok {

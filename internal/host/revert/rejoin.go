@@ -21,7 +21,7 @@ const (
 
 // MarkForksStale is called at each tick of a group that peers can rejoin.
 func (g *Group) MarkForksStale() {
-	d, leader := g.history, g.raft.Leader()
+	d, leader := g.detector, g.raft.Leader()
 	if !d.forked.Load() || leader == 0 {
 		return
 	}
@@ -36,7 +36,7 @@ func (g *Group) MarkForksStale() {
 
 // RecheckFork requests a handshake if m is from a leader with a stale fork. The caller must then drop m.
 func (g *Group) RecheckFork(from raft.NodeID, m raft.Message) (pending bool) {
-	d := g.history
+	d := g.detector
 	if !d.forked.Load() {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // A crash, or a copy of a running member, loses the fingerprints of the last seconds. Raft would then append another
-// history to the recovered entries, and apply both. So Join reads those fingerprints from the log. Their entries may be
+// log to the recovered entries, and apply both. So Join reads those fingerprints from the log. Their entries may be
 // uncommitted, so they are not sent to peers, and prove a fork only if a peer has another start of the same term.
 
 // unsavedTermsMax bounds the terms that Join reads. Earlier ones are compared once their entries are applied.
@@ -23,7 +23,7 @@ func (g *Group) loadUnsaved(state raft.LogState, log lineage.EntryReader) {
 		// The WAL reports corruption.
 		prints, _ := lineage.StartOfTerm(log, g.id, max(run.First, state.First), state.Last)
 		for _, f := range prints {
-			g.history.addUnsaved(f)
+			g.detector.addUnsaved(f)
 			g.prints.unsaved = f
 		}
 	}

@@ -69,12 +69,13 @@ type Table struct {
 	version        uint32      // the newest command version; zero means 1
 }
 
+// session is one client's row of the table. The client numbers its commands with serials.
 type session struct {
-	id        raft.Index
-	wanted    uint64
+	id        raft.Index  // as the entry that registered it has set it
+	wanted    uint64      // the lowest serial whose response the client may still need
 	responses []*Response // by ascending serial, from wanted on
 
-	older, newer *session
+	older, newer *session // its neighbors in the order of their last use, by which sessions are evicted
 }
 
 // Response records that a command was applied, and what the state machine replied.

@@ -48,6 +48,7 @@ type Writer[G comparable] struct {
 	sinceWake int64      // approximate WAL bytes written since the preparer was last woken
 }
 
+// work is one item of the writer's inbox: a save, a barrier or a probe.
 type work[G any] struct {
 	group       G
 	seq         uint64
@@ -120,6 +121,7 @@ func (w *Writer[G]) Step() (more bool) {
 	return true
 }
 
+// save runs the batch's probes, and then appends all its saves with one write and one fsync.
 func (w *Writer[G]) save() error {
 	w.saves = w.saves[:0]
 	for i := range w.batch {

@@ -68,7 +68,7 @@ func (c *checkedFS) MkdirAll(dir string) error {
 	return c.change(func() error { return c.FS.MkdirAll(dir) })
 }
 
-// note ignores the errors that are answers: the file is missing, or is not Balsa's.
+// note ignores the errors that are no failures of the disk: the file is missing, or is not Balsa's.
 func (c *checkedFS) note(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -108,6 +108,8 @@ type State struct {
 // error.
 func Inspect(fsys vfs.FS, dir string) (State, error) { return inspectChecked(fsys, dir, inspect) }
 
+// inspect reads the files that every directory may have, and derives the Kind. The order of the cases is their
+// priority: an interrupted operation comes first, because it may have left any other file in any state.
 func inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	names, err := List(fsys, dir)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // records what no program can copy, and what chown, chmod and touch do not change: inode numbers, and the birth times
 // of files. A snapshot of the whole volume keeps them, and so counts as the original.
 //
-// Both answers need a proof. The original keeps its leases in a recovery, and a copy may start a new history.
+// Either verdict needs a proof, because it permits something: the original keeps its leases in a recovery, and a copy
+// may start a new history.
 
 var (
 	// originalFile has the fields of fingerprint, u64 each.
@@ -24,7 +25,7 @@ var (
 	originalFileV1 = File{Name: originalName, Noun: originalFile.Noun, Magic: "BALSAOG1", BodyBytes: 16}
 )
 
-// fingerprint tells a directory from its copies. Times are in nanoseconds, and a zero is unknown.
+// fingerprint distinguishes a directory from its copies. Times are in nanoseconds, and a zero is unknown.
 type fingerprint struct {
 	// Of the epoch file, which each start replaces.
 	inode         uint64

@@ -32,7 +32,8 @@ type Evidence struct {
 // NeedsArchive reports whether IsArchiveEmpty matters. Once a member has a log, the backups may be that member's.
 func (e Evidence) NeedsArchive() bool { return !slices.Contains(e.Others, HasLog) }
 
-// MayConfirm reports whether the server may tell the others that it knows of no data. They may not see its archive.
+// MayConfirm reports whether the server may report to the others that it knows of no data. They may not see its
+// archive.
 func (e Evidence) MayConfirm() bool {
 	//mutant:true bootstrap-ignores-the-archive
 	return e.IsArchiveEmpty || !e.NeedsArchive()

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-// With these methods a loop tells its Attempt the result of an action. The next Decide depends on them.
+// With these methods a loop reports the result of an action to its Attempt. The next Decide depends on them.
 
 // Responded records what the peers have reported.
 func (a *Attempt) Responded(r Response) {

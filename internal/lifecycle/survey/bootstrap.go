@@ -51,30 +51,32 @@ func judgeInitial(own Own, s Survey) Verdict {
 	return v
 }
 
-// judgeExisting returns what an existing cluster says about this member, or None.
+// judgeExisting returns what an existing cluster says about this empty member, or None if no peer shows one. r is the
+// peer whose configuration counts, if ok, and listed the member that it has at this server's address or with its ID.
 func judgeExisting(own Own, s Survey) Verdict {
 	r, ok := own.authorityIn(s)
+	// An initial member with another list of members derives another cluster ID, and would bootstrap a second cluster.
 	other, hasOtherList := s.Find(func(r Reply) bool {
 		isAboutToBootstrap := r.Phase == lineage.PhaseEmpty || r.Phase == lineage.PhaseRunning && !r.HasLog() && !ok
 		return isAboutToBootstrap && r.Cluster != 0 && r.Cluster != own.Cluster && own.isInitialAddress(r.Address)
 	})
 	switch listed := own.listingBy(r); {
 	case ok && listed.Incarnation != 0 && listed.Incarnation == own.Incarnation && r.Cluster == own.Cluster:
-		return own.verdictBy(r, startup.Expected, Recorded)
+		return own.verdictBy(r, startup.Expected, Recorded) // the cluster has recorded this very directory
 	// The cluster's ID does not matter: a restore, a recovery and a migration each change it.
 	//mutant:false restored-cluster-is-another-cluster
 	case ok && listed.Incarnation != 0:
-		return own.verdictBy(r, startup.Known, "")
+		return own.verdictBy(r, startup.Known, "") // it has recorded another, which is lost
 	case ok && r.Cluster != own.Cluster:
 		return own.verdictBy(r, startup.OtherCluster, "")
 	case ok && listed.Member == 0:
 		return own.verdictBy(r, startup.Unlisted, "")
 	case ok && listed.Member != own.Member:
-		return own.verdictBy(r, startup.Unlisted, Displaced)
+		return own.verdictBy(r, startup.Unlisted, Displaced) // another member has this address
 	case hasOtherList:
 		return own.verdictBy(other, startup.OtherCluster, OtherList)
 	case ok:
-		return own.verdictBy(r, startup.Expected, "")
+		return own.verdictBy(r, startup.Expected, "") // it lists this member, which has never run
 	}
 	return Verdict{Peers: startup.None}
 }

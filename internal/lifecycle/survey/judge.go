@@ -81,7 +81,7 @@ type Verdict struct {
 	Reports map[raft.NodeID]startup.Report
 	Missing []Initial // the members that have yet to confirm
 	Witness Caller    // with the reasons Dialed and Witnessed
-	// MayConfirm means that it may tell its peers that it knows of no data.
+	// MayConfirm means that it may report to its peers that it knows of no data.
 	MayConfirm bool
 	// HasOtherMembers means that the cluster awaits it, but has changed its members, so that the initial ones may never
 	// confirm it.

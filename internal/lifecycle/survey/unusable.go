@@ -45,7 +45,7 @@ func judgeReplacement(own Own, s Survey) Verdict {
 func judgeRepair(own Own, s Survey) Verdict {
 	isSecond := func(r Reply) bool { // the unmounted WAL may be the first cluster's only one
 		theirs := r.RecordFor(lineage.Record{Member: own.Member})
-		if listed := r.FindID(own.Member); !r.HasLog() && listed.Member != 0 { // that bootstrap has just begun
+		if listed := r.FindID(own.Member); !r.HasLog() && listed.Member != 0 { // that bootstrap has just started
 			theirs.Membership.Members = []raft.Member{{ID: own.Member}}
 		}
 		return r.Cluster == own.Cluster && lineage.Compare(own.Record, theirs).Is(lineage.OtherBootstrap)

@@ -38,7 +38,7 @@ type Policy interface {
 	ObserveDemand(member raft.NodeID, key Key)
 }
 
-// Settings are what a server tells its node about peer keys.
+// Settings are what a server passes to its node about peer keys.
 type Settings struct {
 	// Secret is stored in a data directory that has no key yet.
 	Secret *Secret

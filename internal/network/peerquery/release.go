@@ -18,7 +18,7 @@ import (
 // ErrTooOld is wrapped by the error of Release.Check for a peer that must be rejected.
 var ErrTooOld = errors.New("too old for a cluster with this release")
 
-// ErrUndecided is the error of Release.Check for a peer that may be too old. It can be told once the peer runs.
+// ErrUndecided is the error of Release.Check for a peer that may be too old. That can be decided once the peer runs.
 var ErrUndecided = errors.New("the peer's release is not known yet")
 
 // Dialer is a transport.Config.

@@ -53,6 +53,8 @@ func serve08(r Responder, form string) wire.HelloReply {
 	return a
 }
 
+// fields08 returns the response to one of the forms of 0.8.0, as HelloReply's Member, Incarnation and At. Each form
+// gives these fields another meaning.
 func fields08(r Responder, d lineage.Description, form string) (raft.NodeID, uint64, raft.Index) {
 	prefix, argument := form[:min(1, len(form))], form[min(1, len(form)):]
 	number, _ := strconv.ParseUint(argument, 16, 64)

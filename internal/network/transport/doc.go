@@ -43,7 +43,7 @@
 //
 // # Peer streams
 //
-// The applications on two members can run their own protocol over peer streams ("conversations"): connections that one
+// The applications on two members can run their own protocol over peer streams: connections that one
 // opens with Dial and the other accepts from its Listener. They pass the same admission as packet connections, and then
 // belong to the application. Each stream starts with a query:
 //

@@ -115,8 +115,10 @@ func (o *outbox) canWriteDirect() bool {
 	return o.direct.idle && len(o.buf) <= directBytesMax
 }
 
-// writeDirect writes the queued packets. The write does not block, so the mutex stays held.
+// writeDirect writes the queued packets in the place of the lane's writer. The write does not block, so the mutex stays
+// held. What the socket does not take at once becomes its backlog, which the writer sends.
 func (o *outbox) writeDirect() {
+	// Complete the frames: their length, a stamp and a ping if those are due, and the checksums.
 	o.cork.release()
 	o.closeFrame()
 	o.buf = o.path.endWrite(o.stamper.appendTo(o.buf), false)

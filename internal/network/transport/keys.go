@@ -30,7 +30,7 @@ func withoutKeys(conn net.Conn) net.Conn {
 	return conn
 }
 
-// isCertified reports whether a CA has vouched for the other side of conn.
+// isCertified reports whether the other side of conn has a certificate from a trusted CA.
 func (t *Transport) isCertified(conn net.Conn) bool {
 	return isSecure(conn) && !t.config.TLS.Unverified
 }

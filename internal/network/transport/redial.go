@@ -29,8 +29,9 @@ func (r *redialed) discard() {
 	*r = redialed{}
 }
 
-// redialer returns a function that dials the peer once and reports success, if the last attempt failed with err because
-// nothing listens at a local address. Otherwise it returns nil.
+// redialer returns the function with which the lane polls a local peer during its backoff. It dials once, keeps the
+// connection for the next attempt, and reports success. The result is nil unless err, from the last attempt, says that
+// nothing listens at a local address.
 func (l *lane) redialer(err error) func() bool {
 	p := l.peer
 	addresses, _ := p.dialAddresses()

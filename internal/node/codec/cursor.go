@@ -68,6 +68,8 @@ func (c *cursor) value() []byte {
 
 func endsLiteral(b byte) bool { return b == ',' || b == '}' || b == ']' || b <= ' ' }
 
+// skipString moves from a string's opening quote to the byte after its closing one. A quote after an odd number of
+// backslashes is part of the string.
 func (c *cursor) skipString() {
 	for isEscaped := true; isEscaped; {
 		c.i += 1 + bytes.IndexByte(c.b[c.i+1:], '"')

@@ -39,6 +39,18 @@ type pair struct {
 	stoppedAs   string
 }
 
+// newPair returns the two members. own and theirs are their configurations, as membership spells them. In
+//
+//	newPair("leader", "a0c", "xby")
+//
+// member 1 has a leader, lists itself with its directory a, has recorded none for member 2, and c for member 3. The
+// peer lists other directories for the members 1 and 3, so the two are from different bootstraps.
+//
+// facts are words. These are about member 1: alone (it bootstrapped alone), called (the peer has dialed it), empty,
+// failed, heeds (other clusters), initial (its configuration is in no log yet), leader (it has one), lost, migrated,
+// other-key, rejected (by the peer), replacing, restored and young. These are about the peer: other-cluster,
+// other-member, other-migration, peer-leaderless, peer-outdated, rolled-back (it lists directory a again), silent and
+// hangs-up.
 func newPair(facts, own, theirs string) *pair {
 	p := &pair{facts: strings.Fields(facts), own: membership(5, own), theirs: membership(9, theirs), onQuery: func() {}}
 	if p.has("initial") {
@@ -128,6 +140,7 @@ func (p *pair) expect(t *testing.T, want string) {
 	}
 }
 
+// TestVet: each case has the arguments of newPair, and what member 1 does with the connection.
 func TestVet(t *testing.T) {
 	for _, test := range [][4]string{
 		{"alone called", "a", "xb", "rejects, stops as a duplicate"},

@@ -69,7 +69,7 @@ func (r *Keyring) hasGrace() bool {
 }
 
 // isRemoved reports whether a member with a leader and a newer configuration does not list this one. The peers reject
-// the key of a member that was removed while it was down, so Raft cannot tell it.
+// the key of a member that was removed while it was down, so Raft cannot notify it.
 func (r *Keyring) isRemoved(ctx context.Context) bool {
 	c := r.config.Member.Configuration()
 	if !r.isPinned(c) {

@@ -25,7 +25,7 @@ type youth struct {
 	heedsOtherClusters bool
 }
 
-// loadYouth reads a server's youth, or begins it if the member is about to bootstrap.
+// loadYouth reads a server's youth, or starts it if the member is about to bootstrap.
 func (p *Process) loadYouth(members *host.Group) error {
 	if p.keys == nil {
 		return nil

@@ -70,6 +70,8 @@ func Created(w *cluster.World) {
 	})
 }
 
+// startFaults draws the rate of each fault of the store for this run, and often draws zero. Then, each second, it may
+// make an object unreadable, start an outage, or move a member's clock.
 func (r *run) startFaults() {
 	s, rate := r.store, func() int { return loop.Pick(r.rand, 0, 0, 30, 200, 450) }
 	s.lost, s.late, s.corruptGet, s.corruptPut = rate(), rate(), rate(), rate()

@@ -8,7 +8,7 @@
 //     package fault adds its own).
 //   - Probe writes until a healed cluster applies the write.
 //
-// ClientsOf returns a run's clients. A call is an Operation: Read or Write creates it, Begin sets its timeout, and Poll
-// collects its outcome. Package check checks each outcome immediately. Operations that must be linearizable go into
-// Clients.History, which is checked when the run ends.
+// ClientsOf returns a run's clients. A call is an Operation: Read or Write creates it, Register sets its timeout, and
+// Poll collects its outcome. Package check checks each outcome immediately. Operations that must be linearizable go
+// into Clients.History, which is checked when the run ends.
 package client

@@ -123,7 +123,8 @@ func (r *Register) withEmbedded(b []byte) (func(io.Writer) error, error) {
 	}, nil
 }
 
-// ownSnapshot reads the register's part of a snapshot.
+// ownSnapshot reads the register's part of a snapshot, and leaves the embedded state machine's in from. withEmbedded
+// has inserted the length of that part after its first stateBytes.
 func (r *Register) ownSnapshot(from io.Reader) ([]byte, error) {
 	if r.Embedded == nil {
 		return io.ReadAll(from)

@@ -206,7 +206,8 @@ func (r soleRegister) Features() host.Features {
 	return f
 }
 
-// KeepsAlone is that of host.Features.
+// KeepsAlone is that of host.Features: it reports whether the state machine's own files are the only copy of its state,
+// so that snapshots can be small. The knobs decide that for the register's journal, and an embedded one decides itself.
 func (r soleRegister) KeepsAlone() (stateBytes int64, yes bool) {
 	if r.Keeps() {
 		alone := r.M.W.Knobs.Alone

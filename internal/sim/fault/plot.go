@@ -278,9 +278,10 @@ func (p *plot) partition() {
 	})
 }
 
-// Reunite reconnects a lagging member and the member that lost its directory once that is safe: the lagging one has a
-// committed configuration on disk that excludes the other's current directory, so it cannot mistake it for the
-// original. It may also be the only peer left that can reject the other.
+// Reunite ends the partitions between a lagging member and one that has lost its directory. Raft cannot be safe while
+// the lagging one would mistake the new directory for the original, so the pair stays apart until it has a committed
+// configuration on disk that rules that out. The partition must end then, because it may be the only peer left that can
+// reject the other.
 func Reunite(n *cluster.Network) {
 	n.Parted = slices.DeleteFunc(n.Parted, func(pair [2]*cluster.Member) bool {
 		m, lost := pair[0], pair[1]

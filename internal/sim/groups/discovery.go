@@ -55,8 +55,8 @@ func (r *run) completeReplacement(m *cluster.Member) {
 	}
 }
 
-// checkSwept checks that a replaced host stores each of its groups that runs on a reachable host. An application that
-// reads the list only once depends on that.
+// checkSwept checks that a host whose directory was replaced has found each of its groups that runs on a reachable
+// host: see discovery.Tracker.Sweep. An application that reads the list only once depends on that.
 func (r *run) checkSwept(m *cluster.Member) {
 	stored := m.Host.Stored()
 	for _, g := range r.groups {

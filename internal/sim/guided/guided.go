@@ -69,7 +69,7 @@ func start(o plan.Options, a plan.Attempt, play func(*cluster.World)) (*Run, err
 	return g, nil
 }
 
-// Step executes the next event. It reports false if the run is over.
+// Step runs the next event. It reports false if the run is over.
 func (g *Run) Step() bool {
 	if !g.over {
 		_, more := g.next()

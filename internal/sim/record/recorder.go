@@ -20,7 +20,7 @@ type Recorder struct {
 	Lines   *TraceWriter // nil unless a trace or a story is requested
 	Story   *story       // nil unless a story is requested
 
-	// The recorder's view of the cluster. These are set before Begin is called.
+	// The recorder's view of the cluster. These are set before WriteHeader is called.
 	Servers  []raft.NodeID               // all servers, including spares
 	Describe func(id raft.NodeID) string // formats a server's status
 	CutLinks func() []TraceLink

@@ -112,7 +112,9 @@ func (t *trailBuilder) entrySaved(h *Happening, i raft.Index) (weight int, note 
 	return weight, note
 }
 
-// predecessorNote names the entry before this one, if that differs between members or may matter.
+// predecessorNote returns a remark such as "7:t3 is behind 6:t2 here", for a member that saves the entry at, after one
+// of term before. It returns "" if both have one term, as in the first log that saved the entry: Log Matching is then
+// not in question.
 func (t *trailBuilder) predecessorNote(at EntryAt, before raft.Term) string {
 	first, known := t.before[at.Term]
 	if !known {

@@ -25,19 +25,19 @@ func TestOnlyAMemberStopsAMember(t *testing.T) {
 		{"called empty initial", "0-00", "xbyz"},
 		{"called empty initial", "0-00", "-b--x"},
 	} {
-		member, stranger := newPair(test[0], test[1], test[2]), newPair(test[0], test[1], test[2])
-		memberErr, strangerErr := member.meet(true), stranger.meet(false)
-		if member.stoppedAs == "" || stranger.stoppedAs != "" || stranger.guard.isLost.Load() {
-			t.Errorf("%q: beside a member%s; beside a stranger%s", test, member.stoppedAs, stranger.stoppedAs)
+		member, keyless := newPair(test[0], test[1], test[2]), newPair(test[0], test[1], test[2])
+		memberErr, keylessErr := member.meet(true), keyless.meet(false)
+		if member.stoppedAs == "" || keyless.stoppedAs != "" || keyless.guard.isLost.Load() {
+			t.Errorf("%q: beside a member%s; beside a keyless peer%s", test, member.stoppedAs, keyless.stoppedAs)
 		}
-		if errors.Is(memberErr, transport.ErrRejected) && !errors.Is(strangerErr, transport.ErrRejected) {
-			t.Errorf("%q: a member is rejected, and a stranger gets %v", test, strangerErr)
+		if errors.Is(memberErr, transport.ErrRejected) && !errors.Is(keylessErr, transport.ErrRejected) {
+			t.Errorf("%q: a member is rejected, and a keyless peer gets %v", test, keylessErr)
 		}
 	}
 }
 
-// TestStrangerVerifiesNoVoter: otherwise the survivor of an earlier bootstrap would no longer stop this member.
-func TestStrangerVerifiesNoVoter(t *testing.T) {
+// TestKeylessPeerVerifiesNoVoter: otherwise the survivor of an earlier bootstrap would no longer stop this member.
+func TestKeylessPeerVerifiesNoVoter(t *testing.T) {
 	for hasKey, want := range map[bool]string{true: "connects", false: "rejects, stops as a duplicate"} {
 		p := newPair("", "a0c", "000")
 		if err := p.meet(hasKey); err != nil {
