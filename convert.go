@@ -100,8 +100,9 @@ func statusOf(s node.Status) Status {
 		Members: membersOf(s.Members), MembersVersion: s.MembersVersion, VotersBefore: s.VotersBefore,
 		MembersPending: s.MembersPending, LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
 		Peers:  convertAll(s.Peers, func(p node.PeerStatus) PeerStatus { return PeerStatus(p) }),
-		Unsafe: s.Unsafe, Refused: s.Refused, Divergence: s.Divergence, Disk: s.Disk, Lag: s.Lag, Stopped: s.Stopped,
-		Proposals: Proposals(s.Proposals), Waiting: s.Waiting, Repair: s.Repair, Corruptions: s.Corruptions,
+		Unsafe: s.Unsafe, Refused: s.Refused, Proposals: Proposals(s.Proposals), Corruptions: s.Corruptions,
+		Divergence: node.ErrorText(s.Divergence), Disk: node.ErrorText(s.Disk), Lag: node.ErrorText(s.Lag),
+		Stopped: node.ErrorText(s.Stopped), Waiting: node.ErrorText(s.Waiting), Repair: node.ErrorText(s.Repair),
 		Archive: archiveStatusOf(s.Archive),
 	}
 }
@@ -110,7 +111,8 @@ func hostStatusOf(s node.HostStatus) HostStatus {
 	return HostStatus{
 		ID: s.ID, Cluster: s.Cluster, Hosts: membersOf(s.Hosts), HostsVersion: s.HostsVersion,
 		HostsPending: s.HostsPending, Groups: s.Groups, Leads: s.Leads, Pending: s.Pending, LogBytes: s.LogBytes,
-		LogWritten: s.LogWritten, Unsafe: s.Unsafe, Refused: s.Refused, Waiting: s.Waiting, NotStarted: s.NotStarted,
+		LogWritten: s.LogWritten, Unsafe: s.Unsafe, Refused: s.Refused, NotStarted: s.NotStarted,
+		Waiting: node.ErrorText(s.Waiting),
 	}
 }
 

@@ -102,7 +102,7 @@ func (m *member) remove(ctx context.Context, q request, g node.Group, s node.Sta
 		s.Members = slices.Delete(s.Members, i, i+1)
 		return submit(ctx, g, s, node.Change{Force: true})
 	}
-	if m.isHost() && q.Group == 0 {
+	if m.access.IsHost() && q.Group == 0 {
 		if f := m.checkUnused(ctx, s, s.Members[i].ID); f != nil {
 			return f
 		}

@@ -100,7 +100,7 @@ func (h *handler) selectGroup(r *http.Request) (balsa.GroupID, *failure) {
 	}
 	number, err := strconv.ParseUint(query.Get(adminapi.GroupParameter), 10, 64)
 	switch id := balsa.GroupID(number); {
-	case !h.member.isHost():
+	case !h.member.access.IsHost():
 		return 0, fail(http.StatusBadRequest, "this application has only one group: omit --group")
 	case err != nil || id == 0:
 		return 0, fail(http.StatusBadRequest, "the group must be a decimal number from 1")

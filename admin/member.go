@@ -45,13 +45,8 @@ func attach(access node.Access) *member {
 	return attached
 }
 
-func (m *member) isHost() bool { return m.access.Groups != nil }
-
-// group returns nil if the group is not started here.
-func (m *member) group(id balsa.GroupID) node.Group { return m.access.Node(id) }
-
 // first returns the group that lists the members and their addresses.
-func (m *member) first() node.Group { return m.group(0) }
+func (m *member) first() node.Group { return m.access.Node(0) }
 
 // kind is what a request asks for.
 type kind string
@@ -97,7 +92,7 @@ func (q request) timeout() time.Duration {
 }
 
 func (m *member) serve(ctx context.Context, q request) response {
-	g := m.group(q.Group)
+	g := m.access.Node(q.Group)
 	if g == nil && (q.isFromPeer || q.Kind == askReport) {
 		return response{Failure: fail(http.StatusNotFound, "group %d is not started on this host", q.Group)}
 	}

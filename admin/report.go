@@ -31,7 +31,7 @@ func (m *member) report(ctx context.Context, id balsa.GroupID, g node.Group) *di
 		}
 	}
 	describeProblems(r, s, g.Err())
-	if m.isHost() && id == 0 {
+	if m.access.IsHost() && id == 0 {
 		r.Groups = m.groups()
 	}
 	if m.access.Dir != "" {
@@ -47,8 +47,8 @@ func (m *member) report(ctx context.Context, id balsa.GroupID, g node.Group) *di
 // describeProblems replaces each text that may have an error of the state machine or of the archive's store. Those can
 // quote the application's data, or credentials.
 func describeProblems(r *diagnosis.Report, s node.Status, stopped error) {
-	withheld := func(text, public string) string {
-		if text == "" {
+	withheld := func(err error, public string) string {
+		if err == nil {
 			return ""
 		}
 		return public
@@ -66,8 +66,8 @@ func describeProblems(r *diagnosis.Report, s node.Status, stopped error) {
 	switch {
 	case stopped != nil: // it keeps its last view of the leader
 		r.Stopped, r.Leader = stopReason(stopped), 0
-	case s.Waiting != "":
-		r.Condition, r.Waiting = condition.Bootstrapping, s.Waiting
+	case s.Waiting != nil:
+		r.Condition, r.Waiting = condition.Bootstrapping, s.Waiting.Error()
 	case len(s.Members) == 0 && s.Leader == 0:
 		r.Condition = condition.Joining
 	}
@@ -104,7 +104,7 @@ func measureDisks(dir string, snapshotBytes int64) (tightest diagnosis.Disk) {
 func (m *member) groups() *diagnosis.Groups {
 	all := &diagnosis.Groups{}
 	for _, id := range m.access.Groups() {
-		g := m.group(id)
+		g := m.access.Node(id)
 		if g == nil {
 			all.Add(uint64(id), diagnosis.GroupNotStarted)
 			continue
@@ -113,13 +113,13 @@ func (m *member) groups() *diagnosis.Groups {
 		case errors.Is(err, balsa.ErrRemoved): // the group has moved to another host
 		case err != nil:
 			all.Add(uint64(id), diagnosis.GroupStopped)
-		case s.Waiting != "":
+		case s.Waiting != nil:
 			all.Add(uint64(id), diagnosis.GroupWaiting)
 		case s.Leader == 0:
 			all.Add(uint64(id), diagnosis.GroupLeaderless)
-		case s.Repair != "" || s.Divergence != "":
+		case s.Repair != nil || s.Divergence != nil:
 			all.Add(uint64(id), diagnosis.GroupCorrupt)
-		case s.Lag != "":
+		case s.Lag != nil:
 			all.Add(uint64(id), diagnosis.GroupLagging)
 		case s.Archive.Error != "":
 			all.Add(uint64(id), diagnosis.GroupBackupFailing)

@@ -587,7 +587,7 @@ func TestUnreadableEndIsReplaced(t *testing.T) {
 		w.run(settleTime)
 		original.expectArchived()
 		next.expectArchived()
-		if k.address == "a:1" && !grows {
+		if k.at == "a:1" && !grows {
 			w.expectCurrent(next)
 		} else {
 			w.expectAmbiguous()

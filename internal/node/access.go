@@ -31,12 +31,46 @@ type Access struct {
 	Group GroupID // the ID of the Node's group, if that is one of a Host's
 	RTT   rtt.Estimate
 
-	// Node returns nil if the group is not started here. Zero selects the first group.
-	Node func(id GroupID) Group
-	// Groups returns the IDs of the groups that a Host runs, or should run. It is nil without a Host.
-	Groups func() []GroupID
-	// Attach sets the observer of the process, unless it has one. It returns the one that is set.
-	Attach func(Observer) Observer
+	first  Group // the Node, or a Host's group of all hosts
+	owner  *Host // nil without a Host
+	shared *shared
+}
+
+// IsHost reports whether the process is a Host.
+func (a Access) IsHost() bool { return a.owner != nil }
+
+// Node returns a group, or nil if it is not started here. Zero selects the first group, which lists the members.
+func (a Access) Node(id GroupID) Group {
+	if id == 0 {
+		return a.first
+	}
+	h := a.owner
+	if h == nil {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if r := h.joined[h.numbers[id]]; r != nil {
+		return r.self
+	}
+	return nil
+}
+
+// Groups returns the IDs of the groups that a Host runs, or should run. It needs a Host.
+func (a Access) Groups() []GroupID {
+	h := a.owner
+	ids := h.notStarted()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	ids = slices.AppendSeq(ids, maps.Keys(h.numbers))
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Attach sets the observer of the process, unless it has one. It returns the one that is set.
+func (a Access) Attach(o Observer) Observer {
+	a.shared.observer.CompareAndSwap(nil, &o)
+	return *a.shared.observer.Load()
 }
 
 // Group is a Node, whatever its command and result types.
@@ -63,46 +97,17 @@ func (n *Node[C, R]) access() Access {
 		a.Group = idOf(n.number)
 		return a
 	}
-	a := Access{Process: n.runtime, RTT: n.config.rtt(), Attach: n.attach}
+	a := Access{Process: n.runtime, RTT: n.config.rtt(), first: n, shared: n.shared}
 	if n.config.FS == vfs.OS() {
 		a.Dir = n.config.Dir
-	}
-	a.Node = func(id GroupID) Group {
-		if id != 0 {
-			return nil
-		}
-		return n
 	}
 	return a
 }
 
 func (h *Host) access() Access {
 	a := h.hosts.access()
-	a.Node = func(id GroupID) Group {
-		if id == 0 {
-			return h.hosts
-		}
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if r := h.joined[h.numbers[id]]; r != nil {
-			return r.self
-		}
-		return nil
-	}
-	a.Groups = func() []GroupID {
-		ids := h.notStarted()
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		ids = slices.AppendSeq(ids, maps.Keys(h.numbers))
-		slices.Sort(ids)
-		return slices.Compact(ids)
-	}
+	a.owner = h
 	return a
-}
-
-func (p *shared) attach(o Observer) Observer {
-	p.observer.CompareAndSwap(nil, &o)
-	return *p.observer.Load()
 }
 
 func (p *shared) observeLeader(group raft.GroupID, n host.Notice) {

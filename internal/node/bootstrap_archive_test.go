@@ -59,8 +59,8 @@ func expectHold(t *testing.T, n *Node[string, string], want error) {
 	t.Helper()
 	time.Sleep(2 * archiveCheckInterval)
 	s := n.Status()
-	if (s.Leader != 0) != (want == nil) || want != nil && !strings.Contains(s.Waiting, want.Error()) {
-		t.Errorf("the leader is %d, and it waits because %q; want %v", s.Leader, s.Waiting, want)
+	if (s.Leader != 0) != (want == nil) || want != nil && !strings.Contains(ErrorText(s.Waiting), want.Error()) {
+		t.Errorf("the leader is %d, and it waits because %v; want %v", s.Leader, s.Waiting, want)
 	}
 }
 

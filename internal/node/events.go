@@ -90,9 +90,3 @@ func (n *Node[C, R]) Events(ctx context.Context) iter.Seq2[Event, Status] {
 }
 
 // errorText returns the message of err for a Status field, or "" if err is nil.
-func errorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
-}

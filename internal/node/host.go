@@ -71,7 +71,7 @@ type HostStatus struct {
 	LogWritten   uint64
 	Unsafe       string
 	Refused      uint64
-	Waiting      string
+	Waiting      error
 	NotStarted   []GroupID
 }
 

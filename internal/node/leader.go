@@ -45,7 +45,7 @@ func (s *source) trackLeadership(ctx context.Context, id NodeID, term Term) (con
 	l := &leadership{id, term, cancel}
 	s.leaderships.Store(l, nil)
 	context.AfterFunc(ctx, func() { s.leaderships.Delete(l) })
-	if now := s.status(); now.Leader != id || now.Term != term || now.Stopped != "" { // its event may have passed
+	if now := s.status(); now.Leader != id || now.Term != term || now.Stopped != nil { // its event may have passed
 		cancel(host.ErrNotLeader)
 	}
 	return ctx, cancel

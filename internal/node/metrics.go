@@ -76,11 +76,11 @@ var metrics = []metric{
 	gauge("balsa_groups_leading", "Groups that this member leads.",
 		func(s *sample) float64 { return boolValue(s.Leader == s.ID) }),
 	gauge("balsa_groups_lagging", "Groups whose commands this member applies more than an election timeout late.",
-		func(s *sample) float64 { return boolValue(s.Lag != "") }),
+		func(s *sample) float64 { return boolValue(s.Lag != nil) }),
 	gauge("balsa_groups_stopped", "Groups that have stopped on this member, after a failure or its removal.",
 		func(s *sample) float64 { return boolValue(s.err != nil && s.err != host.ErrClosed) }),
 	gauge("balsa_groups_repairing", "Groups whose corrupt data this member is repairing.",
-		func(s *sample) float64 { return boolValue(s.Repair != "") }),
+		func(s *sample) float64 { return boolValue(s.Repair != nil) }),
 	gauge("balsa_groups_backup_overdue",
 		"Groups with an archive whose newest restorable moment is more than 5 minutes old, or unknown.",
 		func(s *sample) float64 {
@@ -89,7 +89,7 @@ var metrics = []metric{
 	gauge("balsa_corruptions_total", "Corrupt files that this member has found.",
 		func(s *sample) float64 { return float64(s.Corruptions) }).shared().counter(),
 	gauge("balsa_disk_trouble", "1 if this member's disk is full or stalled, 0 otherwise.",
-		func(s *sample) float64 { return boolValue(s.Disk != "") }).shared(),
+		func(s *sample) float64 { return boolValue(s.Disk != nil) }).shared(),
 	gauge("balsa_leader_changes_total", "Leader changes that this member has seen.",
 		func(s *sample) float64 { return float64(s.LeaderChanges) }).counter(),
 

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
+// Status is balsa.Status, which documents the fields. It has errors where that has their texts.
 type Status struct {
 	ID                 NodeID
 	Cluster            uint64
@@ -36,16 +37,26 @@ type Status struct {
 	Peers              []PeerStatus
 	Unsafe             string
 	Refused            uint64
-	Divergence         string
-	Disk, Lag, Stopped string
+	Divergence         error
+	Disk, Lag, Stopped error
 	Proposals          Proposals
-	Waiting            string
-	Repair             string
+	Waiting            error
+	Repair             error
 	Corruptions        uint64
 	Archive            ArchiveStatus
+}
 
-	// IsCatchingUp means that Repair is no corruption, but resume.ErrCatchingUp.
-	IsCatchingUp bool
+// IsCorrupt reports whether the member repairs corruption. Repair is also set while it catches up after a revert.
+func (s Status) IsCorrupt() bool {
+	return s.Repair != nil && !errors.Is(s.Repair, resume.ErrCatchingUp)
+}
+
+// ErrorText returns the text of one of the errors of a Status, or "" for nil.
+func ErrorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
 }
 
 type Proposals = host.Outcomes
@@ -63,13 +74,12 @@ func (n *Node[C, R]) Status() Status {
 		Members:        n.withHostAddresses(membersOf(s.Configuration.WithLabels(n.config.labels()))),
 		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.membersPending(s),
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.runtime.Transport.RejectedCount(), Divergence: errorText(s.Divergence),
-		Proposals: s.Outcomes, Disk: errorText(s.Disk), Lag: errorText(s.Lag), Stopped: errorText(n.Err()),
-		Repair: errorText(s.Repair), IsCatchingUp: errors.Is(s.Repair, resume.ErrCatchingUp),
-		Corruptions: s.Corruptions, VotersBefore: votersBefore(s.Configuration.Configuration),
+		Unsafe: n.unsafe(), Refused: n.runtime.Transport.RejectedCount(), Divergence: s.Divergence,
+		Proposals: s.Outcomes, Disk: s.Disk, Lag: s.Lag, Stopped: n.Err(),
+		Repair: s.Repair, Corruptions: s.Corruptions, VotersBefore: votersBefore(s.Configuration.Configuration),
 	}
-	if status.Stopped == "" {
-		status.Waiting = errorText(s.Hold)
+	if status.Stopped == nil {
+		status.Waiting = s.Hold
 	}
 	if u := n.uploader.Load(); u != nil {
 		status.Archive = u.Status()

@@ -18,8 +18,8 @@ func Of(s node.Status, connections []node.Connection) *diagnosis.Report {
 		Platform: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
 		Leader:   diagnosis.ID(s.Leader), Term: uint64(s.Term), First: uint64(s.FirstIndex),
 		Durable: uint64(s.DurableIndex), Commit: uint64(s.CommitIndex), Applied: uint64(s.AppliedIndex),
-		Pending: s.MembersPending, Stopped: s.Stopped, Repair: s.Repair, Divergence: s.Divergence,
-		DiskTrouble: s.Disk, Unsafe: s.Unsafe,
+		Pending: s.MembersPending, Stopped: node.ErrorText(s.Stopped), Repair: node.ErrorText(s.Repair),
+		Divergence: node.ErrorText(s.Divergence), DiskTrouble: node.ErrorText(s.Disk), Unsafe: s.Unsafe,
 	}
 	for _, m := range s.Members {
 		r.Members = append(r.Members, Member(m))

@@ -56,7 +56,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 	if err := s.knownFault(); err != nil {
 		return err
 	}
-	if s.node.Status().Repair != "" {
+	if s.node.Status().Repair != nil {
 		if err := s.node.CheckCaughtUp(); err != nil { // the read would wait for the repair
 			return err
 		}
@@ -109,10 +109,7 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 	if len(alarms.Active(s.store, pb.AlarmType_CORRUPT)) > 0 {
 		return errors.New("alarm activated: CORRUPT")
 	}
-	if repair := s.node.Status().Repair; repair != "" {
-		return errors.New(repair)
-	}
-	return nil
+	return s.node.Status().Repair
 }
 
 // checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the
@@ -235,7 +232,7 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	st := s.node.Status()
 	switch f := s.faults.Detect(st); {
 	case f.Repair != nil:
-		return "CORRUPT: " + st.Repair
+		return "CORRUPT: " + node.ErrorText(st.Repair)
 	case f.NoLeader != nil && !s.isInTransfer():
 		return "RAFT NO LEADER"
 	case f.WritesStalled != nil:

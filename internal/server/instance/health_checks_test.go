@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -95,7 +96,7 @@ func TestHealthChecksAgreeOnStatus(t *testing.T) { simulate(t, testHealthChecksA
 func testHealthChecksAgreeOnStatus(t *testing.T) {
 	s := start(t, nil)
 	s.node.status.Store(new(func(st node.Status) node.Status {
-		st.Repair = "a segment is corrupt"
+		st.Repair = errors.New("a segment is corrupt")
 		return st
 	}))
 	s.expectFault(t, "needs repair")

@@ -45,8 +45,7 @@ func (n storedNode) Status() node.Status {
 	st := n.Node.Status()
 	count, err := n.repair.disk.Corruption()
 	if st.Corruptions += count; err != nil {
-		st.Repair = strings.TrimPrefix(err.Error(), "disk: ")
-		st.IsCatchingUp = false // or the corruption would not be reported
+		st.Repair = errors.New(strings.TrimPrefix(err.Error(), "disk: "))
 	}
 	return st
 }
@@ -54,7 +53,7 @@ func (n storedNode) Status() node.Status {
 // PublicStatus is Status for package embed.
 func (s *Server) PublicStatus() balsa.Status {
 	public, own := s.run.public.Status(), s.Status()
-	public.Repair, public.Corruptions = own.Repair, own.Corruptions
+	public.Repair, public.Corruptions = node.ErrorText(own.Repair), own.Corruptions
 	return public
 }
 
@@ -199,7 +198,7 @@ func (s *Server) rebuildSources(ctx context.Context) (peers []func([]byte) ([]by
 func (s *Server) repairServiceDesc() *grpc.ServiceDesc {
 	hasState := func(_ context.Context, first *wrapperspb.UInt64Value) (*wrapperspb.BoolValue, error) {
 		st := s.Status()
-		intact := st.Repair == "" && s.member.Node.CheckCaughtUp() == nil
+		intact := st.Repair == nil && s.member.Node.CheckCaughtUp() == nil
 		return wrapperspb.Bool(intact && condition.LogContinues(first.Value, uint64(st.AppliedIndex))), nil
 	}
 	readCorrupt := func(_ context.Context, request *wrapperspb.BytesValue) (*wrapperspb.BytesValue, error) {

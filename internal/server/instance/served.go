@@ -10,7 +10,7 @@ import (
 
 // hasServedState reports whether a store that has just been opened has all that the last process has served.
 func (r *run) hasServedState(n part.Node, st part.Store) bool {
-	if r.served.Revision == 0 || n.Status().Repair != "" {
+	if r.served.Revision == 0 || n.Status().Repair != nil {
 		return false
 	}
 	revision, _ := st.Revision()

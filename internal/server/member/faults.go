@@ -40,8 +40,8 @@ func (s *FaultDetector) Detect(st node.Status) Faults {
 	if st.Leader == 0 {
 		f.NoLeader = rpctypes.ErrNoLeader
 	}
-	if st.Repair != "" {
-		f.Repair = errors.New("balsa: needs repair: " + st.Repair)
+	if st.Repair != nil {
+		f.Repair = errors.New("balsa: needs repair: " + st.Repair.Error())
 	}
 	if v.WritesStalled {
 		f.WritesStalled = errWritesStalled

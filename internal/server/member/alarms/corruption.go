@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -198,7 +199,7 @@ func (s *CorruptionChecker) watchDivergence(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		finding := s.Node.Status().Divergence
+		finding := node.ErrorText(s.Node.Status().Divergence)
 		if finding == "" || finding == raised {
 			raised = finding
 			continue

@@ -2,6 +2,7 @@ package alarms
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +16,7 @@ import (
 
 type divergedNode struct{ part.Node }
 
-func (divergedNode) Status() node.Status { return node.Status{Divergence: "entry 5"} }
+func (divergedNode) Status() node.Status { return node.Status{Divergence: errors.New("entry 5")} }
 
 func (divergedNode) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 0, nil }
 

@@ -61,7 +61,7 @@ func isJoint(switching node.Status) bool {
 
 func (s *Manager) isAtStep(first node.Status) bool {
 	st := s.Node.Status()
-	return part.IsSwitching(st) && st.Stopped == "" && st.MembersVersion == first.MembersVersion &&
+	return part.IsSwitching(st) && st.Stopped == nil && st.MembersVersion == first.MembersVersion &&
 		st.Leader == first.Leader && isJoint(st) == isJoint(first)
 }
 

@@ -296,7 +296,7 @@ var collected = []gaugeSpec{
 		func(m *health.Member, c health.Component) float64 { return m.Delays[c].Seconds() }),
 	gauge("balsa_corrupt", "1 while the member has corruption that is not repaired.",
 		func(s *state) float64 {
-			return metrics.BoolValue(s.node.Repair != "" && !s.node.IsCatchingUp)
+			return metrics.BoolValue(s.node.IsCorrupt())
 		}),
 	counter("balsa_corruptions_total", "Times that corruption was found; a restart for a repair resets it.",
 		func(s *state) float64 { return float64(s.node.Corruptions) }),

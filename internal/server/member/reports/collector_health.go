@@ -20,5 +20,5 @@ func (s *state) hasDiskTrouble() bool {
 	case health.WAL, health.StoreWrite, health.StoreRead:
 		return true
 	}
-	return s.node.Disk != "" || s.Disk.Status().IsFull()
+	return s.node.Disk != nil || s.Disk.Status().IsFull()
 }

@@ -3,6 +3,7 @@ package reports
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/node/raftreport"
@@ -42,7 +44,8 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	r.Name, r.ClusterName, r.Version = s.Name, s.ClusterName, s.Version
 	r.Started, r.Settled = s.sampler.started, s.sampler.commits.settled()
 	r.Members, r.Pending = s.ReportedMembers(n), etcdapi.WithMemberNames(s.Store, n.MembersPending)
-	r.Health, r.Divergence = diagnosis.HealthOf(st.health), etcdapi.WithMemberNames(s.Store, n.Divergence)
+	r.Health = diagnosis.HealthOf(st.health)
+	r.Divergence = etcdapi.WithMemberNames(s.Store, node.ErrorText(n.Divergence))
 	r.Dir, r.Heartbeat, r.Store = s.MemberDir, s.HeartbeatInterval, st.store()
 	r.Volatile = s.volatile
 	r.Auth, r.Listeners = s.Store.Auth().Enabled(), s.Listeners
@@ -51,7 +54,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	if s.Membership.Replica {
 		r.StartedAs = diagnosis.RoleReplica
 	}
-	if n.IsCatchingUp {
+	if errors.Is(n.Repair, resume.ErrCatchingUp) {
 		r.Repair, r.Resuming = "", true
 	}
 	if err := s.Node.CheckCaughtUp(); err != nil {

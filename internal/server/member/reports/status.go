@@ -58,10 +58,13 @@ func (s *Reporter) Unsafe(n node.Status) string {
 
 // problems lists what is wrong with this member.
 func (s *Reporter) problems(n node.Status) (all []string) {
-	for _, text := range []string{n.Stopped, n.Repair, n.Disk, n.Lag, s.Unsafe(n)} {
-		if text != "" {
-			all = append(all, text)
+	for _, err := range []error{n.Stopped, n.Repair, n.Disk, n.Lag} {
+		if err != nil {
+			all = append(all, err.Error())
 		}
+	}
+	if text := s.Unsafe(n); text != "" {
+		all = append(all, text)
 	}
 	if n.Archive.Error != "" {
 		all = append(all, "the backup archive is failing: "+n.Archive.Error)

@@ -180,7 +180,7 @@ func indexOf(members []node.Member, id balsa.NodeID) int {
 
 // observeRepair also checks the counter, because a repair can complete before its event is delivered.
 func (o *Observer) observeRepair(status node.Status) {
-	repairing := status.Repair != "" && !status.IsCatchingUp
+	repairing := status.IsCorrupt()
 	if !o.repairing && (repairing || status.Corruptions > o.corruptions) {
 		o.record(Event{Kind: Corruption})
 		o.repairing = true
