@@ -46,7 +46,7 @@ var (
 	boundedElsewhere = map[string]string{
 		"cmd/balsa/internal/job/run_unix.go":          "the other end of the socket is this program",
 		"cmd/balsa/internal/job/tree_linux.go":        "the kernel writes the files",
-		"cmd/balsa/internal/undo/spool.go":            "it decodes its own temporary file, one change at a time",
+		"internal/server/undo/spool.go":               "it decodes its own temporary file, one change at a time",
 		"internal/server/httpapi/gateway/body.go":     "each read of the body is counted and charged",
 		"internal/server/platform/cgroup.go":          "the kernel writes the files",
 		"internal/server/start/migration/protocol.go": "each message has a LimitedReader",

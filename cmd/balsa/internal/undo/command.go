@@ -1,8 +1,5 @@
-// Package undo implements "balsa undo", which reverts a key range in a running cluster.
-//
-// It copies the old state of the range to a temporary file (source.go, backup.go), compares that with the current state
-// (plan.go), and writes the differences in transactions that compare each key's mod revision (apply.go). The plan
-// contains the values, so no write depends on history that a compaction could discard.
+// Package undo implements "balsa undo": its flags, the preview and the confirmation. Package internal/server/undo has
+// the logic.
 package undo
 
 import (
@@ -15,23 +12,19 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/interrupt"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
+	"github.com/balsa-raft/balsa/internal/server/undo"
 )
 
 const usage = "undo KEY [RANGE_END] [--prefix] [--revision N | --time T]"
 
 // options are the command's arguments and its own flags.
 type options struct {
-	keys                       keyRange
-	prefix                     prefixFlag
-	fromKey                    bool
-	namespace                  string
-	revision                   int64
-	timeText                   string
-	at                         time.Time
-	from, identity, history    string
-	allowForeign               bool
-	onlyDeleted, includeLeased bool
-	yes, dryRun                bool
+	undo.Options
+	prefix      prefixFlag
+	fromKey     bool
+	timeText    string
+	yes, dryRun bool
 }
 
 // Command returns "balsa undo".
@@ -54,20 +47,26 @@ Without --revision, --time or --from, it lists the recent deletes in the range.`
   balsa undo /app/config --from backup.db
   balsa undo --namespace shop`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if args = append(o.prefix.args, args...); len(args) == 0 && o.namespace != "" {
-				args = []string{registry}
+			if args = append(o.prefix.args, args...); len(args) == 0 && o.Namespace != "" {
+				args = []string{undo.Registry}
 				cmd.Flags().Set("prefix", "true") // it accepts any text
 			}
 			if err := o.parse(cmd.Flags(), args); err != nil {
 				return err
 			}
-			u := &undo{options: o, app: a, client: c, cluster: newCluster(a, c), flags: cmd.Flags(), args: args}
-			defer u.cluster.Close()
-			if o.revision == 0 && o.timeText == "" && o.from == "" {
+			conn := endpoints{c, client.NewFailover(a, c)}
+			defer conn.failover.Close()
+			o.Program, o.Host, o.Progress = a.Program, a.Env, progressLine(a)
+			u := &command{
+				Undo: undo.New(conn, o.Options), yes: o.yes, dryRun: o.dryRun,
+				app: a, client: c, flags: cmd.Flags(), args: args,
+			}
+			defer u.Close()
+			if o.Revision == 0 && o.timeText == "" && o.From == "" {
 				return u.listDeletes(cmd.Context())
 			}
 			err := u.run(cmd.Context())
-			if err != nil && cmd.Context().Err() != nil && u.report.UndoRevision == 0 {
+			if err != nil && cmd.Context().Err() != nil && u.Report.UndoRevision == 0 {
 				return interrupt.ErrNothingDone
 			}
 			return err
@@ -81,17 +80,18 @@ Without --revision, --time or --from, it lists the recent deletes in the range.`
 func (o *options) register(fs *pflag.FlagSet) {
 	fs.VarPF(&o.prefix, "prefix", "", "select all keys with the prefix KEY").NoOptDefVal = "true"
 	fs.BoolVar(&o.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
-	fs.StringVar(&o.namespace, "namespace", "", "Kubernetes namespace to select; KEY defaults to --prefix "+registry)
-	fs.Int64Var(&o.revision, "revision", 0, "revision to revert to: the last one before the mistake")
-	fs.Int64Var(&o.revision, "rev", 0, "--revision, as get and watch spell it")
+	fs.StringVar(&o.Namespace, "namespace", "",
+		"Kubernetes namespace to select; KEY defaults to --prefix "+undo.Registry)
+	fs.Int64Var(&o.Revision, "revision", 0, "revision to revert to: the last one before the mistake")
+	fs.Int64Var(&o.Revision, "rev", 0, "--revision, as get and watch spell it")
 	fs.Lookup("rev").Hidden = true
 	fs.StringVar(&o.timeText, "time", "", "time to revert to: "+cli.TimeFormats)
-	fs.StringVar(&o.from, "from", "", "archive URL, snapshot file or data directory with the old state")
-	fs.StringVar(&o.identity, "identity", "", "age identity file for an encrypted archive")
-	fs.StringVar(&o.history, "history", "", "history to read, if the archive has several")
-	fs.BoolVar(&o.allowForeign, "allow-foreign", false, "accept a backup that is not provably this cluster's")
-	fs.BoolVar(&o.onlyDeleted, "only-deleted", false, "only restore deleted keys, and change no existing key")
-	fs.BoolVar(&o.includeLeased, "include-leased", false, "also change locks, and keys that have a new lease")
+	fs.StringVar(&o.From, "from", "", "archive URL, snapshot file or data directory with the old state")
+	fs.StringVar(&o.IdentityFile, "identity", "", "age identity file for an encrypted archive")
+	fs.StringVar(&o.History, "history", "", "history to read, if the archive has several")
+	fs.BoolVar(&o.AllowForeign, "allow-foreign", false, "accept a backup that is not provably this cluster's")
+	fs.BoolVar(&o.OnlyDeleted, "only-deleted", false, "only restore deleted keys, and change no existing key")
+	fs.BoolVar(&o.IncludeLeased, "include-leased", false, "also change locks, and keys that have a new lease")
 	fs.BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "list all changes, and write nothing")
 }
@@ -100,32 +100,32 @@ func (o *options) parse(fs *pflag.FlagSet, args []string) (err error) {
 	if len(args) == 0 || len(args) > 2 {
 		return cli.InputError("usage: balsa %s", usage)
 	}
-	if o.keys.key, o.keys.end, err = client.KeyRange(args, o.prefix.set, o.fromKey); err != nil {
+	if o.Keys.Key, o.Keys.End, err = client.KeyRange(args, o.prefix.set, o.fromKey); err != nil {
 		return err
 	}
 	hasRevision := fs.Changed("revision") || fs.Changed("rev")
 	switch {
-	case len(o.keys.key) == 0:
+	case len(o.Keys.Key) == 0:
 		return cli.InputError("KEY is empty: add --prefix to select all keys")
-	case fs.Changed("namespace") && !namespaceName().MatchString(o.namespace):
-		return cli.InputError("--namespace %q is not the name of a Kubernetes namespace", o.namespace)
+	case fs.Changed("namespace") && !namespaceName().MatchString(o.Namespace):
+		return cli.InputError("--namespace %q is not the name of a Kubernetes namespace", o.Namespace)
 	case len(args) == 2 && args[1] <= args[0]:
 		return cli.InputError("the range is empty: RANGE_END must sort after KEY")
 	case hasRevision && fs.Changed("time"):
 		return cli.InputError("--revision and --time are mutually exclusive")
-	case hasRevision && o.revision < 1:
+	case hasRevision && o.Revision < 1:
 		return cli.InputError("--revision must be at least 1: omit it to list the recent deletes")
-	case o.from == "" && (fs.Changed("from") || o.identity != "" || o.history != "" || o.allowForeign):
+	case o.From == "" && (fs.Changed("from") || o.IdentityFile != "" || o.History != "" || o.AllowForeign):
 		return cli.InputError("no backup is given: set --from to an archive URL, a snapshot file or a data directory")
-	case o.yes && !hasRevision && !fs.Changed("time") && o.from == "":
+	case o.yes && !hasRevision && !fs.Changed("time") && o.From == "":
 		return cli.InputError("--yes needs --revision, --time or --from: omit it to list the recent deletes")
 	case !fs.Changed("time"):
 		return nil
 	}
 	now := time.Now()
-	if o.at, err = cli.ParseTime(o.timeText, now); err == nil && (o.at.After(now) || o.at.Unix() <= 0) {
+	if o.Time, err = cli.ParseTime(o.timeText, now); err == nil && (o.Time.After(now) || o.Time.Unix() <= 0) {
 		return cli.InputError("--time %s is not between 1970 and now, %s: check the date and the time zone",
-			formatTime(o.at), formatTime(now))
+			undo.FormatTime(o.Time), undo.FormatTime(now))
 	}
 	return err
 }
@@ -145,3 +145,5 @@ func (f *prefixFlag) Set(text string) error {
 	}
 	return nil
 }
+
+var namespaceName = lazyregexp.New(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)

@@ -5,39 +5,27 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/spf13/pflag"
+	"github.com/balsa-raft/balsa/internal/server/undo"
 )
 
-// undo is one run of the command.
-type undo struct {
-	*options
-	app     *cli.App
-	client  *client.Client
-	cluster *cluster
-	flags   *pflag.FlagSet
-	args    []string
+// command is one run of "balsa undo".
+type command struct {
+	*undo.Undo
+	yes, dryRun bool
 
-	archivedAt time.Time // time of the target in an archive; it can be long before --time
-
-	old       spool[kv.KeyValue] // the range at the target revision, in key order
-	plan      spool[change]
-	unapplied spool[change] // planned, but not written
-	report    report
+	app    *cli.App
+	client *client.Client
+	flags  *pflag.FlagSet
+	args   []string
 }
 
-func (u *undo) run(ctx context.Context) error {
-	defer u.old.reset()
-	defer u.plan.reset()
-	defer u.unapplied.reset()
-	if err := u.readSource(ctx); err != nil {
-		return err
-	}
-	if err := u.makePlan(ctx); err != nil {
+func (u *command) run(ctx context.Context) error {
+	if err := u.Plan(ctx); err != nil {
 		return err
 	}
 	err := u.confirmAndApply(ctx)
@@ -47,44 +35,42 @@ func (u *undo) run(ctx context.Context) error {
 	return err
 }
 
-func (u *undo) confirmAndApply(ctx context.Context) error {
-	if err := u.printPreview(); err != nil || u.dryRun || u.report.writes() == 0 {
+func (u *command) confirmAndApply(ctx context.Context) error {
+	if err := u.printPreview(); err != nil || u.dryRun || u.Report.Writes() == 0 {
 		return err
 	}
 	if err := u.confirm(ctx); err != nil {
 		return err
 	}
-	// Going back to the preview's revision would also revert what clients wrote while the prompt was open.
-	before, err := u.cluster.header(ctx, u.keys)
-	if err != nil {
+	err := u.Apply(ctx)
+	if u.Report.UndoRevision == 0 {
 		return err
 	}
-	u.report.UndoRevision = before.GetRevision()
-	if err := errors.Join(u.apply(ctx), u.printResult()); err != nil {
+	if err := errors.Join(err, u.printResult()); err != nil {
 		return fmt.Errorf("the undo is incomplete: %w\nTo continue, run\n  %s", err,
-			u.commandLine(u.report.Revision, u.given("from", "identity", "history", "allow-foreign", "only-deleted",
+			u.commandLine(u.Report.Revision, u.given("from", "identity", "history", "allow-foreign", "only-deleted",
 				"include-leased")...))
 	}
 	var errs []error
-	if n := u.report.Conflicts; n > 0 {
+	if n := u.Report.Conflicts; n > 0 {
 		errs = append(errs, fmt.Errorf("did not overwrite %s that changed after the preview: review the conflicts, "+
-			"and run the command again to revert them too", counted(n, "key")))
+			"and run the command again to revert them too", cli.Counted(n, "key")))
 	}
-	if n := u.report.TooLarge; n > 0 {
+	if n := u.Report.TooLarge; n > 0 {
 		errs = append(errs, fmt.Errorf("%s did not fit in a transaction: raise the servers' --max-request-bytes, and "+
-			"run the command again", counted(n, "key")))
+			"run the command again", cli.Counted(n, "key")))
 	}
 	return errors.Join(errs...)
 }
 
-func (u *undo) confirm(ctx context.Context) error {
+func (u *command) confirm(ctx context.Context) error {
 	if u.yes {
 		return nil
 	}
 	if !u.app.StdinIsTerminal() {
 		return cli.InputError("nothing was changed: standard input is not a terminal, so confirm with --yes")
 	}
-	fmt.Fprintf(u.app.Stderr, "Apply %s? [y/N] ", counted(u.report.writes(), "change"))
+	fmt.Fprintf(u.app.Stderr, "Apply %s? [y/N] ", cli.Counted(u.Report.Writes(), "change"))
 	line, err := cli.ReadLine(&cli.InterruptibleReader{Ctx: ctx, R: u.app.Stdin})
 	if err != nil {
 		return err

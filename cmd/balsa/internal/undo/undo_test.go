@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/server/undo"
 )
 
 func TestRanges(t *testing.T) {
@@ -95,7 +96,7 @@ func TestLostResponses(t *testing.T) {
 	})
 	var got struct {
 		Applied int
-		Changes []change
+		Changes []undo.Change
 	}
 	out := f.undo("--prefix p -y -w json --rev " + old)
 	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Applied != 3 || len(got.Changes) != 3 {
@@ -132,7 +133,7 @@ func TestListDeletes(t *testing.T) {
 	f.write("px=1 -px pa=1 pb=1")
 	f.compact()
 	f.undo("--prefix p", "no deletes", "before revision 5 is compacted")
-	f.write("-p" + strings.Repeat(" pc=1 -pc", deletesMax+1) + " pd=1")
+	f.write("-p" + strings.Repeat(" pc=1 -pc", undo.DeletesMax+1) + " pd=1")
 	f.runPrinted(f.undo("--prefix p", "2 keys", "2 older deletes"))
 	f.expect("pa=1 pb=1 pd=1")
 }
@@ -141,7 +142,7 @@ func TestBurstOfDeletes(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	var puts, deletes []string
-	for i := range 2 * deletesMax {
+	for i := range 2 * undo.DeletesMax {
 		puts, deletes = append(puts, fmt.Sprintf("p%02d=1", i)), append(deletes, fmt.Sprintf("-p%02d px=1 -px", i))
 	}
 	f.write(strings.Join(slices.Concat(puts, deletes), " "))
@@ -177,15 +178,6 @@ func TestDeletedNamespace(t *testing.T) {
 	}
 	f.runPrinted(list)
 	f.expect(namespace + "=1 " + pod + "=1 " + owner + "=1")
-}
-
-func FuzzIsTerminating(f *testing.F) {
-	f.Add([]byte("k8s\x00\x12\x06\x0a\x04\x4a\x02\x08\x01"))
-	f.Fuzz(func(t *testing.T, value []byte) {
-		if isTerminating(value) && len(value) < 10 {
-			t.Errorf("%q is too short for a timestamp", value)
-		}
-	})
 }
 
 func TestTime(t *testing.T) {
@@ -274,4 +266,16 @@ func TestBackupWithoutOrigin(t *testing.T) {
 	other := start(t) // it has the revision, but never had p
 	other.write("a=1 b=1 -b")
 	other.undo(args, "Error: the backup may be from another cluster")
+}
+
+func TestWithoutTemporaryDirectory(t *testing.T) {
+	f := start(t)
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	const keys = "/registry/namespaces/shop=1 /registry/pods/shop/a=2"
+	revision := f.write(keys)
+	for _, selection := range []string{"--prefix /registry/", "--namespace shop"} {
+		f.write("-/registry/")
+		f.undo(selection + " --yes --revision " + revision)
+		f.expect(keys)
+	}
 }

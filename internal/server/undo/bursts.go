@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// deletesMax is how many bursts are listed. Beyond it the oldest are dropped, except for the largest.
-	deletesMax = 20
+	// DeletesMax is how many bursts are listed. Beyond it the oldest are dropped, except for the largest.
+	DeletesMax = 20
 	// A burst ends after this pause or, if times are unknown, after this many revisions without a delete.
 	burstPause, burstRevisions = 10 * time.Second, 100
 	// terminatingMax bounds the tracked terminating objects. For any others, the deletion is dated from the delete
@@ -20,8 +20,8 @@ const (
 	terminatingMax = 1 << 20
 )
 
-// deletion is a burst of deletes, all of whose keys existed at one revision. kube-apiserver deletes one key at a time.
-type deletion struct {
+// Deletion is a burst of deletes, all of whose keys existed at one revision. kube-apiserver deletes one key at a time.
+type Deletion struct {
 	Revision     int64     `json:"revision"` // of the first delete
 	LastRevision int64     `json:"last_revision"`
 	UndoRevision int64     `json:"undo_revision"` // before the first delete, or before Kubernetes started the deletion
@@ -34,21 +34,21 @@ type deletion struct {
 	started int64 // the revision at which the last of its deletes started
 }
 
-// deletions lists the bursts in the cluster's history, oldest first.
-type deletions struct {
+// Deletions lists the bursts in the cluster's history, oldest first.
+type Deletions struct {
 	Compacted int64      `json:"compact_revision"`
 	Omitted   int64      `json:"omitted"`
-	Deletes   []deletion `json:"deletes"`
+	Deletes   []Deletion `json:"deletes"`
 
 	kubernetes  bool
 	times       []revtime.Samples
-	pending     deletion         // the deletes of the current revision
+	pending     Deletion         // the deletes of the current revision
 	terminating map[string]int64 // the revision at which a key got its deletionTimestamp
 	namespaces  map[string]int64 // the same for namespaces, by name
 }
 
 // add processes the next event. Call flush after the last one.
-func (d *deletions) add(e *mvccpb.Event) {
+func (d *Deletions) add(e *mvccpb.Event) {
 	key, revision := e.Kv.GetKey(), e.Kv.GetModRevision()
 	if revision != d.pending.Revision {
 		d.flush()
@@ -83,22 +83,22 @@ func (d *deletions) add(e *mvccpb.Event) {
 }
 
 // flush adds the pending revision to the first burst that it fits, or starts one.
-func (d *deletions) flush() {
+func (d *Deletions) flush() {
 	p := d.pending
-	if d.pending = (deletion{}); p.Keys == 0 {
+	if d.pending = (Deletion{}); p.Keys == 0 {
 		return
 	}
 	p.UndoRevision, p.Time = p.started-1, d.timeOf(p.Revision)
 	//mutant:false undo-suggests-one-delete
-	if i := slices.IndexFunc(d.Deletes, func(b deletion) bool { return d.fits(p, b) }); i >= 0 {
+	if i := slices.IndexFunc(d.Deletes, func(b Deletion) bool { return d.fits(p, b) }); i >= 0 {
 		b := &d.Deletes[i]
 		b.Keys, b.LastRevision, b.UndoRevision = b.Keys+p.Keys, p.Revision, min(b.UndoRevision, p.UndoRevision)
 		b.written, b.started = max(b.written, p.written), max(b.started, p.started)
 		return
 	}
-	if len(d.Deletes) == deletesMax {
+	if len(d.Deletes) == DeletesMax {
 		// Routine deletes and lease expiry would otherwise push the accident off the list.
-		largest, drop := d.largest().Revision, -1
+		largest, drop := d.Largest().Revision, -1
 		for i, o := range d.Deletes {
 			if o.Revision != largest && (drop < 0 || o.LastRevision < d.Deletes[drop].LastRevision) {
 				drop = i
@@ -111,7 +111,7 @@ func (d *deletions) flush() {
 }
 
 // fits reports whether p is close to a burst, and one undo restores both.
-func (d *deletions) fits(p, burst deletion) bool {
+func (d *Deletions) fits(p, burst Deletion) bool {
 	if p.Namespace != "" || burst.Namespace != "" {
 		return p.Namespace == burst.Namespace && p.UndoRevision == burst.UndoRevision
 	}
@@ -126,7 +126,7 @@ func (d *deletions) fits(p, burst deletion) bool {
 }
 
 // timeOf returns the earliest time at which a member saw a revision, or zero.
-func (d *deletions) timeOf(revision int64) (first time.Time) {
+func (d *Deletions) timeOf(revision int64) (first time.Time) {
 	for _, samples := range d.times {
 		if t := samples.TimeOf(revision); !t.IsZero() && (first.IsZero() || t.Before(first)) {
 			first = t
@@ -135,8 +135,9 @@ func (d *deletions) timeOf(revision int64) (first time.Time) {
 	return first
 }
 
-func (d *deletions) largest() deletion {
-	return slices.MaxFunc(d.Deletes, func(a, b deletion) int {
+// Largest returns the burst with the most keys. There must be one.
+func (d *Deletions) Largest() Deletion {
+	return slices.MaxFunc(d.Deletes, func(a, b Deletion) int {
 		return cmp.Or(cmp.Compare(a.Keys, b.Keys), cmp.Compare(a.Revision, b.Revision))
 	})
 }

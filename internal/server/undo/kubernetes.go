@@ -11,31 +11,28 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/store/extsort"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// registry is the default --etcd-prefix of kube-apiserver.
-const registry = "/registry/"
+// Registry is the default --etcd-prefix of kube-apiserver.
+const Registry = "/registry/"
 
-var namespaceName = lazyregexp.New(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-
-func (o *options) isKubernetes() bool {
-	return o.namespace != "" || strings.HasPrefix(string(o.keys.key)+"/", registry)
+func (o *Options) isKubernetes() bool {
+	return o.Namespace != "" || strings.HasPrefix(string(o.Keys.Key)+"/", Registry)
 }
 
 // selects reports whether --namespace includes a key of the range.
-func (o *options) selects(key []byte) bool {
-	if o.namespace == "" {
+func (o *Options) selects(key []byte) bool {
+	if o.Namespace == "" {
 		return true
 	}
 	namespace, _ := namespaceOf(key)
-	return namespace == o.namespace
+	return namespace == o.Namespace
 }
 
 // addSelected returns a function that adds the selected keys to a spool.
-func (o *options) addSelected(to *spool[kv.KeyValue]) func(*kv.KeyValue) error {
+func (o *Options) addSelected(to *spool[kv.KeyValue]) func(*kv.KeyValue) error {
 	return func(k *kv.KeyValue) error {
 		if !o.selects(k.Key) {
 			return nil
@@ -91,14 +88,14 @@ func protoField(message []byte, want protowire.Number) []byte {
 const sortRunBytes = 16 << 20
 
 // sortByCreation puts owners before their dependents, which the garbage collector would otherwise delete again.
-func (u *undo) sortByCreation() error {
+func (u *Undo) sortByCreation() error {
 	type whole struct {
-		change
+		Change
 		Current string
 	}
 	sorter := extsort.New(os.TempDir(), sortRunBytes)
 	defer sorter.Close()
-	if err := u.plan.each(func(c *change) error {
+	if err := u.plan.each(func(c *Change) error {
 		value, err := json.Marshal(whole{*c, c.Current})
 		key := binary.BigEndian.AppendUint64(nil, uint64(cmp.Or(c.Created, math.MaxInt64)))
 		return cmp.Or(err, spoolError(sorter.Add(key, value)))
@@ -109,7 +106,7 @@ func (u *undo) sortByCreation() error {
 	return sorter.Merge(func(_, value []byte) error {
 		var w whole
 		err := json.Unmarshal(value, &w)
-		w.change.Current = w.Current
-		return cmp.Or(err, u.plan.add(&w.change))
+		w.Change.Current = w.Current
+		return cmp.Or(err, u.plan.add(&w.Change))
 	})
 }

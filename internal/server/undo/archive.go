@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
+	"github.com/balsa-raft/balsa/internal/base/badinput"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/archives"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -29,14 +29,14 @@ func isArchive(from string) bool {
 }
 
 // loadArchive replays an archive up to the target.
-func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.OpenDisk) (*kv.Store, error) {
-	options := archiveurl.Options{IdentityFile: u.identity, Dial: u.app.Env.SimulatedDial()}
-	archive, err := archiveurl.Open(u.from, options)
+func (u *Undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.OpenDisk) (*kv.Store, error) {
+	options := archiveurl.Options{IdentityFile: u.IdentityFile, Dial: u.Host.SimulatedDial()}
+	archive, err := archiveurl.Open(u.From, options)
 	if err != nil {
-		return nil, cli.InputError("%w", err)
+		return nil, badinput.Errorf("%w", err)
 	}
-	if u.revision == 0 && u.at.IsZero() {
-		return nil, cli.InputError("an archive needs --revision or --time: its newest state includes the mistake")
+	if u.Revision == 0 && u.Time.IsZero() {
+		return nil, badinput.Errorf("an archive needs --revision or --time: its newest state includes the mistake")
 	}
 	disk, err := openDisk("", math.MaxInt64) // the log may add any amount to the full backup
 	if err != nil {
@@ -46,14 +46,14 @@ func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.
 	if err != nil {
 		return nil, err
 	}
-	target := node.ArchiveTarget{History: u.history, Revision: u.revision, Time: u.at}
+	target := node.ArchiveTarget{History: u.History, Revision: u.Revision, Time: u.Time}
 	replayed, err := node.ReplayArchive(ctx, archive, target, storemachine.New(store), nil)
 	if err == nil {
 		b.origin, err = archive.Objects().WriterOf(ctx, replayed.History)
 	}
 	if err != nil {
-		return nil, errors.Join(archives.Explain(u.app.Program, err), store.Close())
+		return nil, errors.Join(archives.Explain(u.Program, err), store.Close())
 	}
-	u.archivedAt = replayed.Time
+	u.ArchivedAt = replayed.Time
 	return store.Store, nil
 }

@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/base/badinput"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // sampleKeysMax is how many of the cluster's keys are read, both in the range and in the whole keyspace, to find one
@@ -29,12 +29,12 @@ const sampleKeysMax = 500
 //
 // An equal cluster ID is no proof: it is a hash of the flags. Nor is an equal key: one script may have filled both
 // clusters, or one may be restored from the other.
-func (u *undo) checkOrigin(ctx context.Context, b *backupState) error {
-	now, err := u.cluster.header(ctx, u.keys) // an archive may have advanced while it was read
+func (u *Undo) checkOrigin(ctx context.Context, b *backupState) error {
+	now, err := u.reader.Header(ctx, u.Keys) // an archive may have advanced while it was read
 	if err != nil {
 		return err
 	}
-	incarnations, err := u.cluster.incarnations(ctx)
+	incarnations, err := u.reader.incarnations(ctx)
 	if err != nil {
 		return err
 	}
@@ -66,9 +66,9 @@ func (u *undo) checkOrigin(ctx context.Context, b *backupState) error {
 }
 
 // incarnations returns the IDs of the members' data directories. etcd and proxies report none.
-func (c *cluster) incarnations(ctx context.Context) (all []uint64, err error) {
+func (c *Reader) incarnations(ctx context.Context) (all []uint64, err error) {
 	var header metadata.MD
-	err = c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err = c.conn.Call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
 		if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
 			return nil
@@ -84,13 +84,13 @@ func (c *cluster) incarnations(ctx context.Context) (all []uint64, err error) {
 }
 
 // findContradiction returns a key of the cluster that the backup should have, and does not, or nil.
-func (u *undo) findContradiction(ctx context.Context, b *backupState) ([]byte, error) {
-	for _, keys := range []keyRange{u.keys, {[]byte{0}, []byte{0}}} {
+func (u *Undo) findContradiction(ctx context.Context, b *backupState) ([]byte, error) {
+	for _, keys := range []KeyRange{u.Keys, {[]byte{0}, []byte{0}}} {
 		_, differs, err := u.compareKeys(ctx, b, keys, b.revision, sampleKeysMax)
-		if client.FailedWith(err, rpctypes.ErrGRPCCompacted) {
+		if u.conn.FailedWith(err, rpctypes.ErrGRPCCompacted) {
 			_, differs, err = u.compareKeys(ctx, b, keys, 0, sampleKeysMax)
 		}
-		if client.FailedWith(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCCompacted) {
+		if u.conn.FailedWith(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCCompacted) {
 			err = nil
 		}
 		if differs != nil || err != nil {
@@ -102,15 +102,15 @@ func (u *undo) findContradiction(ctx context.Context, b *backupState) ([]byte, e
 
 // hasEqualRange reports whether the cluster still has the backup's revision, with the same keys in the range. The undo
 // then writes what it would write without the backup.
-func (u *undo) hasEqualRange(ctx context.Context, b *backupState) (bool, error) {
+func (u *Undo) hasEqualRange(ctx context.Context, b *backupState) (bool, error) {
 	saved, err := b.store.Range(kv.RangeRequest{
-		Key: u.keys.key, RangeEnd: u.keys.end, Revision: b.revision, CountOnly: true,
+		Key: u.Keys.Key, RangeEnd: u.Keys.End, Revision: b.revision, CountOnly: true,
 	})
 	if err != nil {
 		return false, err
 	}
-	matched, differs, err := u.compareKeys(ctx, b, u.keys, b.revision, saved.Count+1)
-	if client.FailedWith(err, rpctypes.ErrGRPCCompacted) {
+	matched, differs, err := u.compareKeys(ctx, b, u.Keys, b.revision, saved.Count+1)
+	if u.conn.FailedWith(err, rpctypes.ErrGRPCCompacted) {
 		return false, nil
 	}
 	return err == nil && differs == nil && matched == saved.Count, err
@@ -118,11 +118,11 @@ func (u *undo) hasEqualRange(ctx context.Context, b *backupState) (bool, error) 
 
 // compareKeys reads up to limit keys of the cluster. It checks that the backup has those that were last written at or
 // before its revision.
-func (u *undo) compareKeys(
-	ctx context.Context, b *backupState, keys keyRange, revision, limit int64,
+func (u *Undo) compareKeys(
+	ctx context.Context, b *backupState, keys KeyRange, revision, limit int64,
 ) (matched int64, differs []byte, err error) {
 	read := int64(0)
-	err = u.cluster.scan(ctx, keys, revision, func(k *kv.KeyValue) error {
+	err = u.reader.Scan(ctx, keys, revision, func(k *kv.KeyValue) error {
 		read++
 		if read > limit {
 			return errStop
@@ -147,14 +147,14 @@ func (u *undo) compareKeys(
 	return matched, differs, err
 }
 
-func (u *undo) foreign(format string, args ...any) error {
+func (u *Undo) foreign(format string, args ...any) error {
 	const verdict = "the backup is from another cluster, or from before a restore: "
 	return u.requireAllowForeign(verdict + fmt.Sprintf(format, args...))
 }
 
-func (u *undo) requireAllowForeign(reason string) error {
-	if !u.allowForeign {
-		return cli.InputError("%s: check --from and --endpoints, or add --allow-foreign to use it anyway", reason)
+func (u *Undo) requireAllowForeign(reason string) error {
+	if !u.AllowForeign {
+		return badinput.Errorf("%s: check --from and --endpoints, or add --allow-foreign to use it anyway", reason)
 	}
 	u.warn("%s", reason)
 	return nil

@@ -5,8 +5,8 @@ import (
 	"context"
 	"os"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
+	"github.com/balsa-raft/balsa/internal/base/badinput"
 	"github.com/balsa-raft/balsa/internal/base/interrupt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
@@ -26,40 +26,39 @@ type backupState struct {
 }
 
 // readBackup is readSource for --from.
-func (u *undo) readBackup(ctx context.Context) error {
+func (u *Undo) readBackup(ctx context.Context) error {
 	b := &backupState{}
 	load := func(openDisk backup.OpenDisk) (*kv.Store, error) {
-		progress := u.progressLine()
-		defer progress.Clear()
-		progress.Show("reading the backup")
-		if isArchive(u.from) {
+		defer u.Progress.Clear()
+		u.Progress.Show("reading the backup")
+		if isArchive(u.From) {
 			return u.loadArchive(ctx, b, openDisk)
 		}
 		return u.loadSnapshot(b, openDisk)
 	}
 	return offline.WithStore(ctx, load, func(store *kv.Store) error {
 		newest, compacted := store.Revision()
-		b.store, b.revision = store, cmp.Or(u.revision, newest)
+		b.store, b.revision = store, cmp.Or(u.Revision, newest)
 		if b.revision > newest || b.revision < compacted {
-			return cli.InputError("the backup has only revisions %d to %d: choose one of them, or another backup",
+			return badinput.Errorf("the backup has only revisions %d to %d: choose one of them, or another backup",
 				max(1, compacted), newest)
 		}
-		u.report.Revision = b.revision
+		u.Report.Revision = b.revision
 		if err := u.checkOrigin(ctx, b); err != nil {
 			return err
 		}
-		return b.scan(ctx, u.keys, u.addSelected(&u.old))
+		return b.scan(ctx, u.Keys, u.addSelected(&u.old))
 	})
 }
 
 // loadSnapshot loads a snapshot file or a data directory.
-func (u *undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store, error) {
-	path, _ := archiveurl.Dir(u.from) // isArchive has validated it
+func (u *Undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store, error) {
+	path, _ := archiveurl.Dir(u.From) // isArchive has validated it
 	if _, err := os.Stat(path); err != nil {
-		return nil, cli.InputError("--from: %w: pass an archive URL, a snapshot file or a data directory", err)
+		return nil, badinput.Errorf("--from: %w: pass an archive URL, a snapshot file or a data directory", err)
 	}
-	if u.timeText != "" || u.identity != "" || u.history != "" {
-		return nil, cli.InputError("%s is not an archive, so --time, --identity and --history do not apply: use "+
+	if !u.Time.IsZero() || u.IdentityFile != "" || u.History != "" {
+		return nil, badinput.Errorf("%s is not an archive, so --time, --identity and --history do not apply: use "+
 			"--revision, or omit it for the newest revision in the backup", path)
 	}
 	store, info, err := backup.Read(path, backup.Options{WithoutUsers: true, OpenDisk: openDisk})
@@ -97,16 +96,16 @@ func originOf(path string, info backup.Info) lineage.Record {
 	return lineage.Record{}
 }
 
-func (b *backupState) scan(ctx context.Context, keys keyRange, visit func(*kv.KeyValue) error) error {
+func (b *backupState) scan(ctx context.Context, keys KeyRange, visit func(*kv.KeyValue) error) error {
 	for ctx.Err() == nil {
-		page, err := b.store.Page(kv.RangeRequest{Key: keys.key, RangeEnd: keys.end, Revision: b.revision}, pageBytes)
+		page, err := b.store.Page(kv.RangeRequest{Key: keys.Key, RangeEnd: keys.End, Revision: b.revision}, pageBytes)
 		for i := 0; i < len(page.KVs) && err == nil; i++ {
 			err = visit(&page.KVs[i])
 		}
 		if err != nil || !page.More {
 			return err
 		}
-		keys.key = keyAfter(page.KVs[len(page.KVs)-1].Key)
+		keys.Key = keyAfter(page.KVs[len(page.KVs)-1].Key)
 	}
 	return interrupt.ErrNothingDone
 }

@@ -7,21 +7,24 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-type action string
+// Action is what happens to a key.
+type Action string
 
+// The actions. The last two are found only by Apply.
 const (
-	actionRestore  action = "restore" // put a deleted key
-	actionRevert   action = "revert"  // overwrite a changed key
-	actionDelete   action = "delete"  // delete a new key
-	actionSkip     action = "skip"
-	actionConflict action = "conflict"
-	actionTooLarge action = "too-large"
+	ActionRestore  Action = "restore" // put a deleted key
+	ActionRevert   Action = "revert"  // overwrite a changed key
+	ActionDelete   Action = "delete"  // delete a new key
+	ActionSkip     Action = "skip"
+	ActionConflict Action = "conflict"
+	ActionTooLarge Action = "too-large"
 )
 
 const (
@@ -33,9 +36,9 @@ const (
 // scansMax is how many times the current state is read if compactions interrupt that. Then the command fails.
 const scansMax = 5
 
-// change is what the plan does to one key. Bytes are base64 in JSON, as in etcd's responses.
-type change struct {
-	Action      action `json:"action"`
+// Change is what the plan does to one key. Bytes are base64 in JSON, as in etcd's responses.
+type Change struct {
+	Action      Action `json:"action"`
 	Key         []byte `json:"key"`
 	Value       []byte `json:"value,omitempty"`
 	Lease       int64  `json:"lease,omitempty"`
@@ -46,7 +49,7 @@ type change struct {
 }
 
 // makePlan fills u.plan with the differences between u.old and the current state.
-func (u *undo) makePlan(ctx context.Context) error {
+func (u *Undo) makePlan(ctx context.Context) error {
 	var current spool[kv.KeyValue]
 	defer current.reset()
 	defer u.old.reset()
@@ -55,8 +58,8 @@ func (u *undo) makePlan(ctx context.Context) error {
 	}
 	var terminating int64
 	err := join(&u.old, &current, func(old, now *kv.KeyValue) error {
-		if now != nil && (u.onlyDeleted || old != nil && old.Lease == now.Lease && bytes.Equal(old.Value, now.Value)) {
-			u.report.Unchanged++
+		if now != nil && (u.OnlyDeleted || old != nil && old.Lease == now.Lease && bytes.Equal(old.Value, now.Value)) {
+			u.Report.Unchanged++
 			return ctx.Err()
 		}
 		c := newChange(old, now)
@@ -65,15 +68,15 @@ func (u *undo) makePlan(ctx context.Context) error {
 			return err
 		}
 		if reason != "" {
-			c.Action, c.Reason = actionSkip, reason
+			c.Action, c.Reason = ActionSkip, reason
 		}
 		if old != nil {
 			c.Created = old.CreateRevision
 		}
-		if c.Action == actionRestore && u.isKubernetes() && isTerminating(c.Value) {
+		if c.Action == ActionRestore && u.isKubernetes() && isTerminating(c.Value) {
 			terminating++
 		}
-		u.report.count(c)
+		u.Report.count(c)
 		return cmp.Or(ctx.Err(), u.plan.add(c))
 	})
 	if err != nil || !u.isKubernetes() {
@@ -81,20 +84,20 @@ func (u *undo) makePlan(ctx context.Context) error {
 	}
 	if terminating > 0 {
 		u.warn("at that revision Kubernetes was already deleting %s, and will do so again: choose an earlier one",
-			counted(terminating, "object"))
+			humanize.Comma(terminating)+" "+english.PluralWord(int(terminating), "object", ""))
 	}
 	return u.sortByCreation()
 }
 
-func (u *undo) readCurrent(ctx context.Context, to *spool[kv.KeyValue]) error {
+func (u *Undo) readCurrent(ctx context.Context, to *spool[kv.KeyValue]) error {
 	for range scansMax {
-		now, err := u.cluster.header(ctx, u.keys)
+		now, err := u.reader.Header(ctx, u.Keys)
 		if err != nil {
 			return err
 		}
-		u.report.PreviewRevision = now.GetRevision()
-		err = u.cluster.scan(ctx, u.keys, now.GetRevision(), u.addSelected(to))
-		if !client.FailedWith(err, rpctypes.ErrGRPCCompacted) {
+		u.Report.PreviewRevision = now.GetRevision()
+		err = u.reader.Scan(ctx, u.Keys, now.GetRevision(), u.addSelected(to))
+		if !u.conn.FailedWith(err, rpctypes.ErrGRPCCompacted) {
 			return err
 		}
 		to.reset()
@@ -125,27 +128,27 @@ func join(left, right *spool[kv.KeyValue], visit func(l, r *kv.KeyValue) error) 
 	return cmp.Or(err, leftErr, rightErr)
 }
 
-func newChange(old, now *kv.KeyValue) *change {
+func newChange(old, now *kv.KeyValue) *Change {
 	if now == nil {
-		return &change{Action: actionRestore, Key: old.Key, Value: old.Value, Lease: old.Lease}
+		return &Change{Action: ActionRestore, Key: old.Key, Value: old.Value, Lease: old.Lease}
 	}
-	c := &change{Action: actionDelete, Key: now.Key, ModRevision: now.ModRevision, Current: excerpt(now.Value)}
+	c := &Change{Action: ActionDelete, Key: now.Key, ModRevision: now.ModRevision, Current: Excerpt(now.Value)}
 	if old != nil {
-		c.Action, c.Value, c.Lease = actionRevert, old.Value, old.Lease
+		c.Action, c.Value, c.Lease = ActionRevert, old.Value, old.Lease
 	}
 	return c
 }
 
 // skipReason returns why a change is unsafe because of a lease, or "".
-func (u *undo) skipReason(ctx context.Context, c *change, now *kv.KeyValue) (string, error) {
+func (u *Undo) skipReason(ctx context.Context, c *Change, now *kv.KeyValue) (string, error) {
 	// Without its lease, the key would never expire.
 	if c.Lease != 0 {
-		if exists, err := u.cluster.leaseExists(ctx, c.Lease); !exists {
+		if exists, err := u.reader.leaseExists(ctx, c.Lease); !exists {
 			return reasonExpired, err
 		}
 	}
 	switch {
-	case u.includeLeased:
+	case u.IncludeLeased:
 	// A session that has released a lock would hold it again without knowing, for as long as it lives.
 	case c.Lease != 0 && bytes.HasSuffix(c.Key, fmt.Appendf(nil, "/%x", c.Lease)):
 		return reasonLock, nil
