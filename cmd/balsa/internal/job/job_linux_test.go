@@ -66,7 +66,10 @@ func lockedJob(t *testing.T, script string) *testJob {
 }
 
 func (j *testJob) run(stdout io.Writer) (Result, error) {
-	r := NewRunner(stdout, nil)
+	r, err := NewRunner(stdout, nil)
+	if err != nil {
+		return Result{}, err
+	}
 	defer r.Close()
 	return r.Run(j.Command)
 }
@@ -203,7 +206,10 @@ func TestFailedStart(t *testing.T) {
 
 func TestSupervisorIsSignaledBeforeItsCommand(t *testing.T) {
 	for signal, want := range map[syscall.Signal]string{syscall.SIGSTOP: "<nil>", syscall.SIGKILL: "has not started"} {
-		r := NewRunner(nil, nil)
+		r, err := NewRunner(nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
 		defer r.Close()
 		r.supervisor.Process.Signal(signal)
 		if signal == syscall.SIGKILL {
@@ -218,7 +224,10 @@ func TestSupervisorIsSignaledBeforeItsCommand(t *testing.T) {
 }
 
 func TestUnusedSupervisorEnds(t *testing.T) {
-	r := NewRunner(nil, nil)
+	r, err := NewRunner(nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
 	r.Close()
 	if err := syscall.Kill(r.supervisor.Process.Pid, 0); err != syscall.ESRCH {
 		t.Errorf("a signal to the supervisor after Close: %v", err)

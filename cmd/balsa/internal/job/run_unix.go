@@ -43,31 +43,27 @@ type Runner struct {
 	// socket is the supervisor's standard input, because any other descriptor could hide one that the command is meant
 	// to inherit.
 	socket *os.File
-	err    error // why there is no supervisor
 }
 
 // NewRunner returns a runner whose command has these outputs. The caller closes it. It starts the supervisor, which
 // takes longer than many commands: call it before waiting for a lock, so that the lock is not held meanwhile.
-func NewRunner(stdout, stderr io.Writer) *Runner {
+func NewRunner(stdout, stderr io.Writer) (*Runner, error) {
 	own, other, err := socketPair()
 	if err != nil {
-		return &Runner{err: err}
+		return nil, err
 	}
 	defer other.Close()
 	cmd := &exec.Cmd{Path: executable(), Args: []string{supervisorName}, Stdin: other, Stdout: stdout, Stderr: stderr}
 	if err := cmd.Start(); err != nil {
 		own.Close()
 		// Without %w: the advice for that cause is about the data directory.
-		return &Runner{err: fmt.Errorf("cannot start the supervisor of the command: %v", err)}
+		return nil, fmt.Errorf("cannot start the supervisor of the command: %v", err)
 	}
-	return &Runner{supervisor: cmd, socket: own}
+	return &Runner{supervisor: cmd, socket: own}, nil
 }
 
 // Close ends a supervisor that has not got a command. It must not be called during Run.
 func (r *Runner) Close() {
-	if r.err != nil {
-		return
-	}
 	// After Run, both calls fail and have no effect.
 	_ = r.supervisor.Process.Kill()
 	_ = r.supervisor.Wait()
@@ -76,9 +72,6 @@ func (r *Runner) Close() {
 
 // run sends the spec and then the orders to the supervisor.
 func (r *Runner) run(s spec, orders <-chan order) (Result, error) {
-	if r.err != nil {
-		return Result{}, r.err
-	}
 	// While this process waited, a signal to its group may have stopped the supervisor, or ended it.
 	_ = r.supervisor.Process.Signal(syscall.SIGCONT)
 	encoder := gob.NewEncoder(r.socket)

@@ -39,7 +39,7 @@ type tree struct {
 type Runner struct{ stdout, stderr io.Writer }
 
 // NewRunner returns a runner whose command has these outputs. The caller closes it.
-func NewRunner(stdout, stderr io.Writer) *Runner { return &Runner{stdout, stderr} }
+func NewRunner(stdout, stderr io.Writer) (*Runner, error) { return &Runner{stdout, stderr}, nil }
 
 // Close does nothing, because there is no supervisor process.
 func (*Runner) Close() {}

@@ -48,7 +48,10 @@ SIGKILL 10 seconds later. They are also stopped if this command is killed.`,
 				if err := cli.FindCommand(args[1:]); err != nil {
 					return err
 				}
-				runner = job.NewRunner(a.Stdout, a.Stderr)
+				var err error
+				if runner, err = job.NewRunner(a.Stdout, a.Stderr); err != nil {
+					return err
+				}
 				defer runner.Close()
 			}
 			return withSession(cmd.Context(), a, c, ttl, func(h *client.Session) error {

@@ -164,14 +164,12 @@ func runForEvent(ctx context.Context, a *cli.App, command []string, r *pb.WatchR
 	if len(command) == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	runner := job.NewRunner(a.Stdout, a.Stderr)
-	defer runner.Close()
-	ended, err := a.RunCommand(ctx, runner, command, []string{
+	ended, err := runJob(ctx, a, command, []string{
 		fmt.Sprintf("ETCD_WATCH_REVISION=%d", r.GetHeader().GetRevision()),
 		fmt.Sprintf("ETCD_WATCH_EVENT_TYPE=%q", e.Type),
 		fmt.Sprintf("ETCD_WATCH_KEY=%q", e.GetKv().GetKey()),
 		fmt.Sprintf("ETCD_WATCH_VALUE=%q", e.GetKv().GetValue()),
-	}, job.Lock{})
+	})
 	exit := &cli.CommandExitError{Code: ended.Code, Signal: ended.Signal}
 	if failed := err != nil || ended.Code != 0; failed && a.Tool != "" {
 		cli.Linef(a.Stderr, "command %q error (%v)", command, cmp.Or(err, errors.New(exit.ToolText())))
@@ -184,4 +182,13 @@ func runForEvent(ctx context.Context, a *cli.App, command []string, r *pb.WatchR
 		return fmt.Errorf("%q: %v", strings.Join(command, " "), err)
 	}
 	return nil
+}
+
+func runJob(ctx context.Context, a *cli.App, command, environ []string) (job.Result, error) {
+	runner, err := job.NewRunner(a.Stdout, a.Stderr)
+	if err != nil {
+		return job.Result{}, err
+	}
+	defer runner.Close()
+	return a.RunCommand(ctx, runner, command, environ, job.Lock{})
 }
