@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/server/start/migration/precheck"
 )
 
 // gatewayProbes are requests to the JSON API that change nothing, each with the values of --auth-open-calls that its
@@ -28,7 +27,7 @@ var gatewayProbes = []struct {
 
 // gatewayURL returns a URL of the member with TLS, even if the check has reached it at another one. Without TLS, the
 // JSON API has the rules of gRPC.
-func gatewayURL(m cluster.Member) (_ string, hasTLS bool) {
+func gatewayURL(m precheck.Member) (_ string, hasTLS bool) {
 	for _, url := range append([]string{m.Endpoint}, m.ClientURLs...) {
 		if strings.HasPrefix(url, "https://") {
 			return strings.TrimSuffix(url, "/"), true
@@ -42,13 +41,13 @@ func gatewayURL(m cluster.Member) (_ string, hasTLS bool) {
 // With --client-cert-auth, etcd runs a request that has no Accept header, as those of Patroni, as the user in the
 // member's own certificate. No gRPC call shows that. A call counts as open unless etcd has rejected it: the JSON API
 // accepts no client certificate with a common name, so the check often cannot reach it.
-func (o *openCalls) probeGateway(ctx context.Context, c *client.Client, url string) {
+func probeGateway(ctx context.Context, c *client.Client, url string, o *precheck.OpenCalls) {
 	for _, probe := range gatewayProbes {
 		isOpen, err := isOpenAtGateway(ctx, c, url, probe.path)
 		if isOpen {
-			o.served = union(o.served, probe.calls)
+			o.AddServed(probe.calls)
 		} else if err != nil {
-			o.untested, o.reason = union(o.untested, probe.calls), fmt.Sprintf("%s: %v", escape.Line(url), err)
+			o.AddUntested(probe.calls, fmt.Sprintf("%s: %v", escape.Line(url), err))
 		}
 	}
 }
@@ -74,8 +73,4 @@ func isOpenAtGateway(ctx context.Context, c *client.Client, url, path string) (b
 	}
 	text := strings.TrimSpace(string(body))
 	return false, fmt.Errorf("status %d, %q", response.StatusCode, text[:min(len(text), 200)])
-}
-
-func union(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }

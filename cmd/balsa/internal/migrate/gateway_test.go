@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,11 +12,11 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+	"github.com/balsa-raft/balsa/internal/server/start/migration/precheck"
 )
 
 // probeGatewayOf probes a server with TLS that has one response to all requests.
-func probeGatewayOf(t *testing.T, status int, body string) (open openCalls) {
+func probeGatewayOf(t *testing.T, status int, body string) (open precheck.OpenCalls) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost || r.Header["Accept"] != nil || r.Header["Authorization"] != nil {
 			t.Errorf("Patroni does not send %s with %v", r.Method, r.Header)
@@ -31,7 +30,7 @@ func probeGatewayOf(t *testing.T, status int, body string) (open openCalls) {
 	defer server.Close()
 	c := &client.Client{}
 	cmd := &cobra.Command{RunE: func(*cobra.Command, []string) error {
-		open.probeGateway(t.Context(), c, server.URL)
+		probeGateway(t.Context(), c, server.URL, &open)
 		return nil
 	}}
 	client.AddFlags(cli.New("test"), cmd, c)
@@ -44,7 +43,7 @@ func probeGatewayOf(t *testing.T, status int, body string) (open openCalls) {
 }
 
 func TestGatewayURL(t *testing.T) {
-	for want, m := range map[string]cluster.Member{
+	for want, m := range map[string]precheck.Member{
 		"":            {Endpoint: "a:1", ClientURLs: []string{"http://a:1"}},
 		"https://a:1": {Endpoint: "https://a:1", ClientURLs: []string{"https://b:2"}},
 		"https://b:2": {Endpoint: "a:1", ClientURLs: []string{"http://a:1", "https://b:2/"}},
@@ -70,19 +69,15 @@ func TestGatewayIsClosedOnlyIfItSaysSo(t *testing.T) {
 		{200, `{"error":{"code":14,"message":"etcdserver: no leader"}}`, untested},
 		{0, "", untested},
 	} {
-		open, r := probeGatewayOf(t, test.status, test.body), &report{}
-		r.checkOpenCalls(open, nil)
+		open := probeGatewayOf(t, test.status, test.body)
+		r := precheck.Run(precheck.Cluster{OpenCalls: open}, nil)
 		got := fmt.Sprint(r.Blockers)
 		if test.want == closed && len(r.Blockers) > 0 ||
 			test.want != closed && !(strings.Contains(got, test.want) && strings.Contains(got, "Patroni")) {
 			t.Errorf("%d %s: got %s, want %q", test.status, test.body, got, test.want)
 		}
-		if test.want != closed && !slices.Contains(open.all(), "LeaseKeepAlive") {
+		if test.want != closed && !strings.Contains(got, "LeaseKeepAlive") {
 			t.Errorf("%d %s: got %+v", test.status, test.body, open)
-		}
-		decided := &report{}
-		if decided.checkOpenCalls(open, []string{}); len(decided.Blockers) > 0 {
-			t.Errorf(`%d %s: "none" leaves %v`, test.status, test.body, decided.Blockers)
 		}
 	}
 }

@@ -7,83 +7,61 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
-	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/start/migration/precheck"
 )
-
-// clusterState is what the running cluster has reported.
-type clusterState struct {
-	members []cluster.Member
-	auth    bool
-	leases  int
-	v2Keys  bool
-	// hasEmptyPassword is set if the check itself logs in with one.
-	hasEmptyPassword bool
-	openCalls        openCalls
-	err              error // set if auth, leases or openCalls could not be read
-}
-
-// id returns the cluster ID, or zero if no member has responded.
-func (s clusterState) id() (id uint64) {
-	for _, m := range s.members {
-		id = cmp.Or(id, m.Status.GetHeader().GetClusterId())
-	}
-	return id
-}
 
 // inspect queries the cluster. It reads no v3 keys: etcd walks its whole index for each page of a scan, which would
 // slow down a large cluster.
-func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) {
-	if s.members, err = cluster.Survey(ctx, c); err != nil {
+func inspect(ctx context.Context, c *client.Client) (s precheck.Cluster, err error) {
+	if s.Members, err = cluster.Survey(ctx, c); err != nil {
 		return s, err
 	}
-	i := slices.IndexFunc(s.members, isLeader)
+	i := slices.IndexFunc(s.Members, precheck.Member.IsLeader)
 	if i < 0 {
 		return s, nil
 	}
 	leader := *c
-	if !c.WithholdsLogin(s.members[i].Endpoint) {
-		leader.Endpoints = []string{s.members[i].Endpoint}
+	if !c.WithholdsLogin(s.Members[i].Endpoint) {
+		leader.Endpoints = []string{s.Members[i].Endpoint}
 	}
-	s.hasEmptyPassword = c.Login.User != "" && c.Login.Password == "" && c.Login.JWT == ""
-	s.err = leader.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		if s.auth, err = authEnabled(ctx, conn); err != nil {
+	s.HasEmptyPassword = c.Login.User != "" && c.Login.Password == "" && c.Login.JWT == ""
+	s.Err = leader.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		if s.Auth, err = authEnabled(ctx, conn); err != nil {
 			return err
 		}
 		r, err := pb.NewLeaseClient(conn).LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
-		s.leases = len(r.GetLeases())
+		s.Leases = len(r.GetLeases())
 		return err
 	})
-	for _, m := range s.members { // their flags and patch releases may differ
+	for _, m := range s.Members { // their flags and patch releases may differ
 		if m.Status != nil && !m.Learner && !m.Balsa {
-			s.probe(ctx, c, m)
+			probe(ctx, c, m, &s)
 		}
 	}
 	return s, nil
 }
 
 // probe adds what a member offers its clients, and Balsa would not.
-func (s *clusterState) probe(ctx context.Context, c *client.Client, m cluster.Member) {
-	s.v2Keys = s.v2Keys || hasV2Keys(ctx, c, m.Endpoint)
-	if !s.auth {
+func probe(ctx context.Context, c *client.Client, m precheck.Member, s *precheck.Cluster) {
+	s.V2Keys = s.V2Keys || hasV2Keys(ctx, c, m.Endpoint)
+	if !s.Auth {
 		return
 	}
 	open, err := probeOpenCalls(ctx, c, m.Endpoint)
-	s.err = cmp.Or(s.err, err)
-	s.openCalls.served = union(s.openCalls.served, open)
+	s.Err = cmp.Or(s.Err, err)
+	s.OpenCalls.AddServed(open)
 	if url, hasTLS := gatewayURL(m); hasTLS {
-		s.openCalls.probeGateway(ctx, c, url)
+		probeGateway(ctx, c, url, &s.OpenCalls)
 	}
-}
-
-func isLeader(m cluster.Member) bool {
-	return m.Status.GetLeader() != 0 && m.Status.GetLeader() == m.Status.GetHeader().GetMemberId()
 }
 
 func authEnabled(ctx context.Context, conn *grpc.ClientConn) (bool, error) {

@@ -3,8 +3,6 @@ package migrate
 import (
 	"context"
 	"io"
-	"slices"
-	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -16,23 +14,6 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
-
-// openCalls are the values of --auth-open-calls that some member serves without a token, although authentication is on.
-type openCalls struct {
-	served   []string
-	untested []string // a member has neither served nor rejected these
-	reason   string   // why it has not
-}
-
-func (o openCalls) all() []string { return union(o.served, o.untested) }
-
-// evidence says how certain it is that the calls are open.
-func (o openCalls) evidence() string {
-	if len(o.all()) == len(o.served) {
-		return "etcd serves some calls without a token"
-	}
-	return "etcd may serve some calls without a token over HTTP, which the check could not test (" + o.reason + ")"
-}
 
 // probes are requests that change nothing, each with the values of --auth-open-calls that its success shows to be open.
 var probes = []struct {
@@ -91,27 +72,4 @@ func probeOpenCalls(ctx context.Context, c *client.Client, endpoint string) (ope
 // isTokenRejected includes the error of etcd's package auth, which some handlers return without a gRPC code.
 func isTokenRejected(err error) bool {
 	return etcdapi.IsError(err, rpctypes.ErrGRPCInvalidAuthToken) || status.Code(err) == codes.Unknown
-}
-
-// checkOpenCalls compares what etcd leaves open with --auth-open-calls. kept is nil if that is not set.
-func (r *report) checkOpenCalls(open openCalls, kept []string) {
-	if len(open.all()) == 0 {
-		return
-	}
-	if kept == nil {
-		r.block("open-calls", "%s. Balsa would reject them, and clients may depend on them: Patroni demotes its "+
-			"primary without MemberList and LeaseKeepAlive. To keep them open, add BALSA_AUTH_OPEN_CALLS=%s to the "+
-			"environment of each member, or auth-open-calls to its configuration file; etcd ignores both. List only "+
-			"the calls that your clients need, or \"none\". Then check again with the member's settings",
-			open.evidence(), strings.Join(open.all(), ","))
-		return
-	}
-	closed := slices.DeleteFunc(open.all(), func(call string) bool { return slices.Contains(kept, call) })
-	if len(closed) > 0 {
-		r.note("open-calls", "--auth-open-calls omits %s: clients will need a valid login and the permission, "+
-			"although %s", strings.Join(closed, ","), open.evidence())
-	}
-	r.note("open-calls", "set --auth-open-calls on every member. Whatever it lists, revoking a lease or listing its "+
-		"keys will need a user. Changing alarms or moving the leader will need the root role. A client of the JSON "+
-		"API will need a password to access keys, and never acts as the user in a member's certificate")
 }

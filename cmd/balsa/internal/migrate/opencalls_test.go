@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"fmt"
 	"path"
 	"strings"
 	"testing"
@@ -80,29 +79,6 @@ func TestOnlyARejectedTokenClosesACall(t *testing.T) {
 		}
 		if got != test.want {
 			t.Errorf("%s with %v: got %q, %v", test.failing, test.failure, open, err)
-		}
-	}
-}
-
-func TestOpenCallsNeedADecision(t *testing.T) {
-	open := openCalls{served: []string{"Status"}, untested: []string{"MemberList"}}
-	for _, test := range []struct {
-		open          openCalls
-		kept          []string
-		blocks, omits string
-	}{
-		{openCalls{}, nil, "", ""},
-		{open, nil, "BALSA_AUTH_OPEN_CALLS=MemberList,Status ", ""},
-		{open, []string{}, "", "omits MemberList,Status:"},
-		{open, []string{"Status"}, "", "omits MemberList:"},
-		{open, []string{"Status", "MemberList"}, "", ""},
-	} {
-		r := &report{}
-		r.checkOpenCalls(test.open, test.kept)
-		blockers, notes := fmt.Sprint(r.Blockers), fmt.Sprint(r.Notes)
-		if (len(r.Blockers) > 0) != (test.blocks != "") || !strings.Contains(blockers, test.blocks) ||
-			strings.Contains(notes, "omits") != (test.omits != "") || !strings.Contains(notes, test.omits) {
-			t.Errorf("%+v: got %s and %s", test, blockers, notes)
 		}
 	}
 }

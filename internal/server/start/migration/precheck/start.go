@@ -1,4 +1,4 @@
-package migrate
+package precheck
 
 import (
 	"cmp"
@@ -28,15 +28,15 @@ const (
 
 // startCheck takes the steps of a member's first start as Balsa, as far as they change nothing.
 type startCheck struct {
-	*report
+	*Report
 	server  *loader.Server
-	cluster clusterState
+	cluster Cluster
 	user    string // whose permissions apply
 }
 
 // checkStart reports what would keep a member with valid settings from converting its data, and serving it.
-func (r *report) checkStart(server *loader.Server, cluster clusterState) {
-	if server.ForceNew && len(cluster.members) > 1 {
+func (r *Report) checkStart(server *loader.Server, cluster Cluster) {
+	if server.ForceNew && len(cluster.Members) > 1 {
 		r.block("settings", "--force-new-cluster would make this member a cluster of its own: remove it")
 	}
 	err := asOwnerOf(etcddata.DBPath(server.Dir), func(user string) {
@@ -133,7 +133,7 @@ func (c startCheck) checkEtcdFiles() {
 	case id != 0 && etcd.Cluster != id:
 		c.block("data-dir", "%s belongs to cluster %x, and --endpoints to cluster %x: correct one of them", dir,
 			etcd.Cluster, id)
-	case etcd.V2Keys && !c.cluster.v2Keys:
+	case etcd.V2Keys && !c.cluster.V2Keys:
 		c.note("v2", "%s had keys of the v2 API at its last Raft snapshot: any that remain are left behind", dir)
 	}
 	for _, path := range etcd.WAL {

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package migrate
+package precheck
 
 // Permissions and free space are checked only on Linux.
 

@@ -1,11 +1,10 @@
-package migrate
+package precheck
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
@@ -23,54 +22,55 @@ const (
 // lagMax is the backlog at which etcd itself rejects requests.
 const lagMax = 5000
 
-// report is the output of "balsa migrate check".
-type report struct {
-	Blockers       []finding `json:"blockers"`
-	Notes          []finding `json:"notes"`
-	Order          []step    `json:"order"`
+// Report is the output of "balsa migrate check".
+type Report struct {
+	Blockers       []Finding `json:"blockers"`
+	Notes          []Finding `json:"notes"`
+	Order          []Step    `json:"order"`
 	DiskBytes      uint64    `json:"disk_bytes"`
 	PrepareSeconds int64     `json:"prepare_seconds"`
 	PauseSeconds   int64     `json:"pause_seconds"`
 }
 
-type finding struct {
+// Finding is a blocker or a note.
+type Finding struct {
 	Check   string `json:"check"`
 	Message string `json:"message"`
 }
 
-// step is the restart of one member.
-type step struct {
+// Step is the restart of one member.
+type Step struct {
 	Name     string `json:"name"`
 	Role     string `json:"role"`
 	Version  string `json:"version"`
 	Deciding bool   `json:"deciding"` // etcd loses its quorum when this member stops
 }
 
-func (r *report) block(check, format string, args ...any) {
-	r.Blockers = append(r.Blockers, finding{check, fmt.Sprintf(format, args...)})
+func (r *Report) block(check, format string, args ...any) {
+	r.Blockers = append(r.Blockers, Finding{check, fmt.Sprintf(format, args...)})
 }
 
-func (r *report) note(check, format string, args ...any) {
-	r.Notes = append(r.Notes, finding{check, fmt.Sprintf(format, args...)})
+func (r *Report) note(check, format string, args ...any) {
+	r.Notes = append(r.Notes, Finding{check, fmt.Sprintf(format, args...)})
 }
 
-func assess(s clusterState) *report {
-	r := &report{Blockers: []finding{}, Notes: []finding{}, Order: []step{}}
-	if i := slices.IndexFunc(s.members, func(m cluster.Member) bool { return m.Balsa }); i >= 0 {
+func assess(s Cluster) *Report {
+	r := &Report{Blockers: []Finding{}, Notes: []Finding{}, Order: []Step{}}
+	if i := slices.IndexFunc(s.Members, func(m Member) bool { return m.Balsa }); i >= 0 {
 		r.block("balsa", `%s already serves as Balsa: restart any remaining etcd members as Balsa, and check `+
-			`"balsa status"`, escape.Line(s.members[i].Name))
+			`"balsa status"`, escape.Line(s.Members[i].Name))
 		return r
 	}
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		r.checkMember(m)
 	}
-	r.checkCluster(s.members)
+	r.checkCluster(s.Members)
 	r.checkData(s)
-	r.plan(s.members)
+	r.plan(s.Members)
 	return r
 }
 
-func (r *report) checkMember(m cluster.Member) {
+func (r *Report) checkMember(m Member) {
 	m.Name = escape.Line(m.Name)
 	switch {
 	case m.Unstarted:
@@ -87,12 +87,12 @@ func (r *report) checkMember(m cluster.Member) {
 	}
 }
 
-func minorVersion(m cluster.Member) string {
+func minorVersion(m Member) string {
 	parts := strings.Split(m.Status.GetVersion(), ".")
 	return strings.Join(parts[:min(2, len(parts))], ".")
 }
 
-func (r *report) checkCluster(members []cluster.Member) {
+func (r *Report) checkCluster(members []Member) {
 	var versions, problems []string
 	downgrade := false
 	for _, m := range members {
@@ -104,7 +104,7 @@ func (r *report) checkCluster(members []cluster.Member) {
 	}
 	slices.Sort(versions)
 	versions = slices.Compact(versions)
-	if len(versions) > 0 && !slices.ContainsFunc(members, isLeader) {
+	if len(versions) > 0 && !slices.ContainsFunc(members, Member.IsLeader) {
 		r.block("leader", "no reachable member is the leader: restore etcd's quorum first")
 	}
 	if downgrade {
@@ -123,21 +123,21 @@ func (r *report) checkCluster(members []cluster.Member) {
 	}
 }
 
-func (r *report) checkData(s clusterState) {
-	if s.err != nil {
-		r.block("access", "cannot read the authentication status and the leases: %v", s.err)
+func (r *Report) checkData(s Cluster) {
+	if s.Err != nil {
+		r.block("access", "cannot read the authentication status and the leases: %v", s.Err)
 	}
-	if s.auth {
+	if s.Auth {
 		r.note("auth", "users, passwords and roles are kept, but simple tokens are not: clients log in again")
 	}
-	if s.auth && s.hasEmptyPassword {
+	if s.Auth && s.HasEmptyPassword {
 		r.block("password", `the password of --user is empty, and Balsa accepts no such login: set one with `+
 			`"etcdctl user passwd"`)
 	}
-	if s.leases > 0 {
-		r.note("leases", "leases are kept (%d now), and restart with their full TTL", s.leases)
+	if s.Leases > 0 {
+		r.note("leases", "leases are kept (%d now), and restart with their full TTL", s.Leases)
 	}
-	if s.v2Keys {
+	if s.V2Keys {
 		r.block("v2", "the v2 API has keys, and Balsa neither converts nor serves them: move its clients to the v3 "+
 			"API (Patroni: from etcd to etcd3). Then delete the keys and directories, or restart etcd with "+
 			"--enable-v2=false")
@@ -145,17 +145,17 @@ func (r *report) checkData(s clusterState) {
 }
 
 // plan sets the order and the estimates. The leader comes last, so that etcd holds no election while it has a quorum.
-func (r *report) plan(members []cluster.Member) {
+func (r *Report) plan(members []Member) {
 	var size int64
-	byRole := map[string][]step{}
+	byRole := map[string][]Step{}
 	for _, m := range members {
 		role := "follower"
 		if m.Learner {
 			role = "learner"
-		} else if isLeader(m) {
+		} else if m.IsLeader() {
 			role = "leader"
 		}
-		byRole[role] = append(byRole[role], step{Name: m.Name, Role: role, Version: m.Status.GetVersion()})
+		byRole[role] = append(byRole[role], Step{Name: m.Name, Role: role, Version: m.Status.GetVersion()})
 		size = max(size, m.Status.GetDbSizeInUse())
 	}
 	voters := slices.Concat(byRole["follower"], byRole["leader"])

@@ -1,4 +1,4 @@
-package migrate
+package precheck
 
 import (
 	"errors"
@@ -6,14 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // healthy returns a cluster with 1 GiB of data, whose leader is n1.
-func healthy(voters uint64) (s clusterState) {
+func healthy(voters uint64) (s Cluster) {
 	for i := range voters {
-		s.members = append(s.members, cluster.Member{Name: fmt.Sprint("n", i+1), Status: &pb.StatusResponse{
+		s.Members = append(s.Members, Member{Name: fmt.Sprint("n", i+1), Status: &pb.StatusResponse{
 			Header: &pb.ResponseHeader{MemberId: i + 1}, Leader: 1, Version: "3.7.3", DbSizeInUse: 1 << 30,
 		}})
 	}
@@ -21,26 +20,26 @@ func healthy(voters uint64) (s clusterState) {
 }
 
 func TestFindings(t *testing.T) {
-	type state = *clusterState
+	type state = *Cluster
 	for want, change := range map[string]func(state){
-		"":                  func(s state) { s.members[1].Lag = lagMax },
-		"block lag":         func(s state) { s.members[1].Lag = lagMax + 1 },
-		"block balsa":       func(s state) { s.members[1].Balsa = true },
-		"block unreachable": func(s state) { s.members[1].Status = nil },
-		"block unstarted":   func(s state) { s.members[1] = cluster.Member{Unstarted: true} },
-		"block version":     func(s state) { s.members[1].Status.Version = "3.8.0" },
-		"block leader":      func(s state) { s.members[0].Status.Leader = 0 },
-		"block corrupt":     func(s state) { s.members[1].Status.Errors = []string{"memberID:2 alarm:CORRUPT"} },
-		"block downgrade":   func(s state) { s.members[1].Status.DowngradeInfo = &pb.DowngradeInfo{Enabled: true} },
-		"block access":      func(s state) { s.err = errors.New("permission denied") },
-		"block nospace":     func(s state) { s.members[1].Status.Errors = []string{"memberID:2 alarm:NOSPACE"} },
-		"note version":      func(s state) { s.members[1].Status.Version = "3.4.37" },
-		"note auth":         func(s state) { s.auth = true },
-		"note leases":       func(s state) { s.leases = 1 },
-		"block v2":          func(s state) { s.v2Keys = true },
+		"":                  func(s state) { s.Members[1].Lag = lagMax },
+		"block lag":         func(s state) { s.Members[1].Lag = lagMax + 1 },
+		"block balsa":       func(s state) { s.Members[1].Balsa = true },
+		"block unreachable": func(s state) { s.Members[1].Status = nil },
+		"block unstarted":   func(s state) { s.Members[1] = Member{Unstarted: true} },
+		"block version":     func(s state) { s.Members[1].Status.Version = "3.8.0" },
+		"block leader":      func(s state) { s.Members[0].Status.Leader = 0 },
+		"block corrupt":     func(s state) { s.Members[1].Status.Errors = []string{"memberID:2 alarm:CORRUPT"} },
+		"block downgrade":   func(s state) { s.Members[1].Status.DowngradeInfo = &pb.DowngradeInfo{Enabled: true} },
+		"block access":      func(s state) { s.Err = errors.New("permission denied") },
+		"block nospace":     func(s state) { s.Members[1].Status.Errors = []string{"memberID:2 alarm:NOSPACE"} },
+		"note version":      func(s state) { s.Members[1].Status.Version = "3.4.37" },
+		"note auth":         func(s state) { s.Auth = true },
+		"note leases":       func(s state) { s.Leases = 1 },
+		"block v2":          func(s state) { s.V2Keys = true },
 
-		"block password, note auth": func(s state) { s.auth, s.hasEmptyPassword = true, true },
-		"note learner, note even":   func(s state) { s.members[1].Learner = true },
+		"block password, note auth": func(s state) { s.Auth, s.HasEmptyPassword = true, true },
+		"note learner, note even":   func(s state) { s.Members[1].Learner = true },
 	} {
 		s := healthy(3)
 		change(&s)
