@@ -12,8 +12,8 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/server/certdir"
 )
 
 // certsDir is a directory of "balsa certs init".
@@ -52,7 +52,7 @@ func TestCertsRenewal(t *testing.T) {
 			c := renewed[0]
 			isSame := slices.Equal(c.DNSNames, old.DNSNames) && len(c.IPAddresses) == len(old.IPAddresses) &&
 				slices.Equal(c.ExtKeyUsage, old.ExtKeyUsage) && c.Subject.String() == old.Subject.String()
-			if !isSame || c.Equal(old) || time.Until(c.NotAfter) < 364*pki.Day {
+			if !isSame || c.Equal(old) || time.Until(c.NotAfter) < 364*certdir.Day {
 				t.Errorf("%v: %s is now %+v", args, old.Subject, c)
 			}
 		}
@@ -66,7 +66,7 @@ func TestCertsRenewal(t *testing.T) {
 	stranger := testcerts.NewPKI(t, "stranger")
 	noError(t, os.Rename(stranger.Path("stranger.crt"), d.path("stranger.crt")))
 	d.init(cli.ExitOK, "has signed stranger", "--overwrite")
-	if pki.Exists(d.path("stranger.key")) {
+	if certdir.Exists(d.path("stranger.key")) {
 		t.Error("another CA's certificate was renewed")
 	}
 }
@@ -76,12 +76,12 @@ func TestCertsInitCreatesNothingUnrequested(t *testing.T) {
 	for _, args := range [][]string{{}, {"n1"}, {"n1=10.0.0.1", "--clients", "alice"}} {
 		d.init(cli.ExitInput, "nothing to renew in", append(args, "--overwrite")...)
 	}
-	if pki.Exists(d.dir) {
+	if certdir.Exists(d.dir) {
 		t.Error("a renewal has created the directory")
 	}
 	d.init(cli.ExitOK, "", "n1", "--clients", "alice")
 	d.init(cli.ExitOK, "", "n4=127.0.0.1")
-	if pki.Exists(d.path("client.crt")) {
+	if certdir.Exists(d.path("client.crt")) {
 		t.Error("a new member came with a client certificate")
 	}
 
@@ -93,7 +93,7 @@ func TestCertsInitCreatesNothingUnrequested(t *testing.T) {
 // TestFailedRenewalChangesNothing tries a file that cannot be written, a missing CA key, and a CA that expires soon.
 func TestFailedRenewalChangesNothing(t *testing.T) {
 	d := certsDir{t, t.TempDir()}
-	ca, err := certs.NewCA("short", 10*pki.Day)
+	ca, err := certs.NewCA("short", 10*certdir.Day)
 	noError(t, err)
 	noError(t, os.WriteFile(d.path("ca.crt"), ca.Cert, 0o600))
 	noError(t, os.WriteFile(d.path("ca.key"), ca.Key, 0o600))
@@ -107,7 +107,7 @@ func TestFailedRenewalChangesNothing(t *testing.T) {
 	noError(t, os.Rename(d.path("ca.key"), d.path("away")))
 	d.init(cli.ExitInput, "ca.key is missing", "--overwrite")
 	noError(t, os.Rename(d.path("away"), d.path("ca.key")))
-	if !bytes.Equal(key, d.read("n1.key")) || pki.Exists(d.path("n1.key.new")) {
+	if !bytes.Equal(key, d.read("n1.key")) || certdir.Exists(d.path("n1.key.new")) {
 		t.Error("a failed renewal has changed files")
 	}
 

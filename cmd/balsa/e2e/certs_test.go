@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/devcluster"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/server/certdir"
 )
 
 // TestCertsInit: all certificates come from one CA, also in later runs. Only the owner can read the keys, and existing
@@ -39,7 +39,7 @@ func TestCertsInit(t *testing.T) {
 		"n1.crt already exists: replace it with --overwrite") {
 		t.Errorf("%s", text)
 	}
-	if pki.Exists(path("n3.crt")) {
+	if certdir.Exists(path("n3.crt")) {
 		t.Error("half of the certificates were made")
 	}
 	run(cli.ExitOK, "n3", "--clients", "alice")

@@ -70,7 +70,7 @@ var belowServer = []layer{
 // server has a layer for each directory of internal/server, and for each part of a member.
 var server = serverLayers(
 	"platform", "etcdapi", "call", "authn", "serverlog", "audit", "settings", "admit", "metrics", "listener",
-	"storemachine", "etcddata", "memberdir", "offline", "undo",
+	"certdir", "storemachine", "etcddata", "memberdir", "offline", "undo",
 	"member/callctx", "member/part", "member/newhistory", "member/levels", "member/leases", "member/reads",
 	"member/access", "member/alarms", "member/writes", "member/forward", "member/compaction", "member/membership",
 	"member/backups", "member/reports", "member",

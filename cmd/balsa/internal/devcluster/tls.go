@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/certdir"
 	"github.com/balsa-raft/balsa/internal/server/loader"
 )
 
@@ -18,10 +18,10 @@ func (d *Cluster) certsDir() string { return filepath.Join(d.Dir, CertsDir) }
 // configureTLS enables TLS for the members. On the first run it creates one certificate for all members, which share a
 // host, and one for clients.
 func (d *Cluster) configureTLS(configs []*loader.Server) error {
-	made := &pki.Generator{Dir: d.certsDir(), Days: 3650, Overwrite: true}
+	made := &certdir.Generator{Dir: d.certsDir(), Days: 3650, Overwrite: true}
 	path := func(name string) string { return filepath.Join(made.Dir, name) }
-	if !pki.Exists(path("client.crt")) {
-		valid := time.Duration(made.Days) * pki.Day
+	if !certdir.Exists(path("client.crt")) {
+		valid := time.Duration(made.Days) * certdir.Day
 		err := made.Generate([]certs.Request{
 			{CommonName: "member", Hosts: []string{"localhost", "127.0.0.1", "::1"}, Valid: valid},
 			{CommonName: "client", Valid: valid},

@@ -8,14 +8,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/spf13/cobra"
+	"github.com/balsa-raft/balsa/internal/server/certdir"
 )
 
 // Command returns "balsa certs".
@@ -43,7 +44,7 @@ the files have only other CAs, that is a warning.`,
 
 func showCerts(a *cli.App, paths []string) error {
 	var rows [][]string
-	var read []certFile
+	var read []certdir.File
 	var errs []error
 	for _, path := range paths {
 		files := []string{path}
@@ -64,7 +65,7 @@ func showCerts(a *cli.App, paths []string) error {
 				errs = append(errs, err)
 			}
 			if len(all) > 0 {
-				read = append(read, certFile{file, all})
+				read = append(read, certdir.File{Path: file, Chain: all})
 			}
 			for _, cert := range all {
 				name := cert.Subject.CommonName
@@ -82,7 +83,8 @@ func showCerts(a *cli.App, paths []string) error {
 		return cli.InputError(`no certificates in %s: "balsa certs init" creates them`,
 			strings.Join(paths, ", "))
 	}
-	return errors.Join(append(errs, verifyFiles(read, a.Stderr)...)...)
+	warnf := func(format string, args ...any) { cli.Warnf(a.Stderr, format, args...) }
+	return errors.Join(append(errs, certdir.Verify(read, warnf)...)...)
 }
 
 // expiry formats a certificate's expiry.
@@ -92,10 +94,10 @@ func expiry(cert *x509.Certificate, now time.Time) (text string, expired bool) {
 	switch {
 	case left < 0:
 		return "expired " + date, true
-	case left < 2*Day:
+	case left < 2*certdir.Day:
 		return fmt.Sprintf("in %d h, %s", int(left.Hours()), date), false
 	}
-	return fmt.Sprintf("in %d days, %s", int((left+Day/2)/Day), date), false
+	return fmt.Sprintf("in %d days, %s", int((left+certdir.Day/2)/certdir.Day), date), false
 }
 
 // purpose describes what a certificate is valid for.
@@ -103,17 +105,9 @@ func purpose(cert *x509.Certificate) string {
 	if cert.IsCA {
 		return "signing (CA)"
 	}
-	hosts := hostsIn(cert)
+	hosts := certdir.Hosts(cert)
 	if len(hosts) == 0 {
 		return "clients"
 	}
 	return strings.Join(hosts, ", ")
-}
-
-func hostsIn(cert *x509.Certificate) []string {
-	hosts := slices.Clone(cert.DNSNames)
-	for _, ip := range cert.IPAddresses {
-		hosts = append(hosts, ip.String())
-	}
-	return hosts
 }

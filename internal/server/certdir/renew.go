@@ -1,4 +1,4 @@
-package pki
+package certdir
 
 import (
 	"crypto/x509"
@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/base/badinput"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
@@ -28,7 +28,7 @@ func (c *Generator) leaves() (map[string]*x509.Certificate, error) {
 		if !isCertificate || name == "ca" {
 			continue
 		}
-		chain, err := certs.Read(c.path(entry.Name()))
+		chain, err := certs.Read(c.Path(entry.Name()))
 		errs = append(errs, err)
 		if err == nil && !chain[0].IsCA {
 			all[name] = chain[0]
@@ -39,8 +39,8 @@ func (c *Generator) leaves() (map[string]*x509.Certificate, error) {
 
 // ownLeaves returns the names of the certificates that a CA in ca.crt has signed. Any other may be a third party's, who
 // must not get a certificate from this CA by accident.
-func (c *Generator) ownLeaves(a *cli.App, leaves map[string]*x509.Certificate) (names []string, _ error) {
-	cas, err := certs.Read(c.path("ca.crt"))
+func (c *Generator) ownLeaves(leaves map[string]*x509.Certificate) (names []string, _ error) {
+	cas, err := certs.Read(c.Path("ca.crt"))
 	if err != nil {
 		return nil, c.caError(err)
 	}
@@ -55,21 +55,21 @@ func (c *Generator) ownLeaves(a *cli.App, leaves map[string]*x509.Certificate) (
 	slices.Sort(names)
 	slices.Sort(others)
 	advice := fmt.Sprintf(`another CA than %s has signed %s. To move them to this CA, run "%s certs init --dir %s `+
-		`--overwrite %s"`, c.path("ca.crt"), strings.Join(others, ", "), a.Program, cli.Quote(c.Dir),
+		`--overwrite %s"`, c.Path("ca.crt"), strings.Join(others, ", "), c.Program, shell.Quote(c.Dir),
 		shell.Join(others))
 	if len(names) == 0 {
-		return nil, cli.InputError("nothing to renew: %s", advice)
+		return nil, badinput.Errorf("nothing to renew: %s", advice)
 	}
 	if len(others) > 0 {
-		cli.Warnf(a.Stderr, "not all certificates are renewed: %s", advice)
+		c.Warnf("not all certificates are renewed: %s", advice)
 	}
 	return names, nil
 }
 
 // checkCALifetime rejects a CA that has expired, or that leaves no time to gain for a renewal. A certificate expires no
 // later than its CA.
-func (c *Generator) checkCALifetime(a *cli.App, orders []order) error {
-	cas, err := certs.Read(c.path("ca.crt"))
+func (c *Generator) checkCALifetime(orders []Order) error {
+	cas, err := certs.Read(c.Path("ca.crt"))
 	if err != nil {
 		return nil // there is none yet, or Generator.ca reports it
 	}
@@ -77,15 +77,15 @@ func (c *Generator) checkCALifetime(a *cli.App, orders []order) error {
 	if time.Until(end) > c.validity()-Day {
 		return nil
 	}
-	gainsNothing := func(o order) bool { return o.renews != nil && !o.renews.NotAfter.Before(end) }
+	gainsNothing := func(o Order) bool { return o.Renews != nil && !o.Renews.NotAfter.Before(end) }
 	date, rotate := end.Format(time.DateOnly), "rotate the CA: see "+rotationPage
 	switch {
 	case time.Now().After(end):
-		return cli.InputError("the CA in %s expired on %s: %s", c.Dir, date, rotate)
+		return badinput.Errorf("the CA in %s expired on %s: %s", c.Dir, date, rotate)
 	case slices.ContainsFunc(orders, gainsNothing):
-		return cli.InputError("the CA in %s expires on %s, and no certificate can outlast it: %s", c.Dir, date, rotate)
+		return badinput.Errorf("the CA in %s expires on %s, and no certificate can outlast it: %s", c.Dir, date, rotate)
 	}
-	cli.Warnf(a.Stderr, "the CA expires on %s, and the certificates with it. Before then, %s", date,
+	c.Warnf("the CA expires on %s, and the certificates with it. Before then, %s", date,
 		rotate)
 	return nil
 }
