@@ -109,7 +109,8 @@ func (c *checker) problem(path string, err error) {
 	switch {
 	case err == nil:
 		return
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, wal.ErrUnsupported), errors.Is(err, snapshot.ErrUnsupported):
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, wal.ErrUnsupported), errors.Is(err, snapshot.ErrUnsupported),
+		errors.Is(err, disk.ErrUnsupportedPebble):
 		c.fatal = err
 	case errors.As(err, &inWAL):
 		path, err = inWAL.File, fmt.Errorf("at offset %d: %s", inWAL.Offset, inWAL.Reason)

@@ -1,7 +1,6 @@
 package offline
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -17,11 +16,8 @@ import (
 // in between, and that the copy lacks. Without its last records it describes an earlier state of the store, as after a
 // crash, whose tables the copy may have.
 
-const (
-	manifestPrefix = "MANIFEST-"
-	// rewindChunksMax is how many chunks are cut from a MANIFEST. After that the store counts as unreadable.
-	rewindChunksMax = 256
-)
+// rewindChunksMax is how many chunks are cut from a MANIFEST. After that the store counts as unreadable.
+const rewindChunksMax = 256
 
 // fromCopiedStore opens the newest state of the store that has all its files, or returns nil.
 func (d *Dir) fromCopiedStore() (_ *Salvaged, isRewound bool, _ error) {
@@ -37,7 +33,7 @@ func (d *Dir) fromCopiedStore() (_ *Salvaged, isRewound bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	ends := chunkEnds(content)
+	ends := disk.ManifestCuts(content)
 	for _, end := range slices.Backward(ends[max(0, len(ends)-rewindChunksMax):]) {
 		if err := os.Truncate(manifest, int64(end)); err != nil {
 			return nil, false, err
@@ -62,7 +58,7 @@ func (d *Dir) linkStore(to string) (manifest string, _ error) {
 		if err != nil {
 			return "", err
 		}
-		if strings.HasPrefix(filepath.Base(name), manifestPrefix) {
+		if disk.IsManifest(name) {
 			manifest = name
 			err = copyFile(from, name)
 		} else {
@@ -93,20 +89,4 @@ func linkFile(from, to string) error {
 		return err
 	}
 	return os.Symlink(from, to)
-}
-
-// chunkEnds returns the offset after each chunk of a MANIFEST. internal/store/disk/manifest.go has the format, and
-// verifies it.
-func chunkEnds(manifest []byte) (ends []int) {
-	const blockBytes, headerBytes, lengthOffset = 32 << 10, 7, 4
-	for at := 0; at+headerBytes <= len(manifest); {
-		at += headerBytes + int(binary.LittleEndian.Uint16(manifest[at+lengthOffset:]))
-		if padding := blockBytes - at%blockBytes; padding < headerBytes {
-			at += padding
-		}
-		if at < len(manifest) {
-			ends = append(ends, at)
-		}
-	}
-	return append(ends, len(manifest))
 }

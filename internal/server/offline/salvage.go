@@ -157,7 +157,7 @@ var errUnusable = errors.New("unusable")
 
 // unusable classifies an error as corruption, unless the temporary directory is full.
 func unusable(err error) error {
-	if oserr.Is(err, syscall.ENOSPC) {
+	if oserr.Is(err, syscall.ENOSPC) || errors.Is(err, disk.ErrUnsupportedPebble) {
 		return err
 	}
 	return errUnusable

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // Pebble frees the garbage in a blob file by rewriting it. Version 2.1.7 does not handle the errors of that:
@@ -20,8 +20,9 @@ import (
 //
 // A rewrite can fail safely only when it creates its output, which precedes its reads. So the store verifies the input
 // at that point, and keeps a copy in memory. If a read fails later, Pebble gets the bytes from that copy.
-
-const rewriteCategory pebblevfs.DiskWriteCategory = "pebble-blob-file-rewrite"
+//
+// If a version of Pebble takes these steps in another order, the store starts no further rewrite. A blob file is then
+// freed only when no table refers to it.
 
 // copyMemtablesMax bounds that copy, in memtables. A flush writes no larger file. A larger one is only verified, so
 // corruption that appears during its rewrite ends the process. The store is marked by then, and the next start repairs
@@ -35,22 +36,31 @@ type blobRewrite struct {
 }
 
 type rewriteInput struct {
-	file    checkpoint.File
-	content []byte // nil unless it is verified
+	file       checkpoint.File
+	content    []byte // the verified copy, if there is one
+	isVerified bool
 }
 
 func (r *blobRewrite) onBegin(info pebble.BlobFileRewriteInfo) {
-	name := info.Input.DiskFileNum.String() + blobSuffix
+	name := info.Input.DiskFileNum.String() + pebblefmt.BlobSuffix
 	r.input.Store(&rewriteInput{file: checkpoint.File{Name: name, Size: int64(info.Input.Size)}})
 }
+
+var errRewriteOrder = pebblefmt.Unsupported("rewrite order", errors.New("the input was not verified first"))
 
 // prepareRewrite verifies and copies the input of the rewrite that is about to create its output.
 func (s *store) prepareRewrite() error {
 	if err := s.stopped(); err != nil {
 		return err
 	}
-	file := s.rewrite.input.Load().file
+	input := s.rewrite.input.Load()
+	if input == nil {
+		s.stopRewrites(errRewriteOrder)
+		return errRewriteOrder
+	}
+	file := input.file
 	if file.Size > copyMemtablesMax*max(s.dataDir.MemtableBytes, flushFileBytesMin) {
+		s.rewrite.input.Store(&rewriteInput{file: file, isVerified: true}) // or the rewrite ends with the error
 		return s.verifyCached(file.Name, file.Size)
 	}
 	at := fspath.Join(s.dataDir.store(s.number), file.Name)
@@ -59,9 +69,9 @@ func (s *store) prepareRewrite() error {
 		return readError(at, err)
 	}
 	if err := s.VerifyFile(file, bytes.NewReader(content)); err != nil {
-		return &corruptionError{at, err.Error()}
+		return readError(at, err)
 	}
-	s.rewrite.input.Store(&rewriteInput{file, content})
+	s.rewrite.input.Store(&rewriteInput{file, content, true})
 	return nil
 }
 
@@ -73,8 +83,8 @@ func (s *store) readWhole(name string, size int64) ([]byte, error) {
 	}
 	defer file.Close()
 	content := make([]byte, size)
-	for at := int64(0); at < size; at += verifyBytes {
-		part := content[at:min(at+verifyBytes, size)]
+	for at := int64(0); at < size; at += pebblefmt.VerifyBytes {
+		part := content[at:min(at+pebblefmt.VerifyBytes, size)]
 		if n, err := file.ReadAt(part, at); n < len(part) {
 			return nil, err
 		}
@@ -96,8 +106,14 @@ func (r *blobRewrite) readCopy(name string, b []byte, offset int64) bool {
 
 // onRewriteEnd is called by Pebble, which holds its locks.
 func (s *store) onRewriteEnd(info pebble.BlobFileRewriteInfo) {
-	s.rewrite.input.Store(nil)
-	err := info.Err
+	input, err := s.rewrite.input.Swap(nil), info.Err
+	if err == nil && (input == nil || !input.isVerified) {
+		err = errRewriteOrder
+	}
+	if errors.Is(err, ErrUnsupportedPebble) {
+		s.stopRewrites(err)
+		return
+	}
 	if err == nil || errors.Is(err, errOpening) || errors.Is(err, pebble.ErrCancelledCompaction) {
 		return
 	}
@@ -107,4 +123,11 @@ func (s *store) onRewriteEnd(info pebble.BlobFileRewriteInfo) {
 		s.fail(err)
 	}
 	s.rewrite.hasFailed.Store(true)
+}
+
+// stopRewrites is for a cause that does not stop the store.
+func (s *store) stopRewrites(cause error) {
+	if !s.rewrite.hasFailed.Swap(true) {
+		s.logger.Warn("stopped rewriting blob files; disk space is freed more slowly", "error", cause)
+	}
 }

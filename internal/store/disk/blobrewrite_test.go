@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -57,7 +58,7 @@ func newThinnedStore(t *testing.T, isCompacted bool) thinnedStore {
 	return thinned
 }
 
-func isBlob(name string) bool { return strings.HasSuffix(name, blobSuffix) }
+func isBlob(name string) bool { return strings.HasSuffix(name, pebblefmt.BlobSuffix) }
 
 // rewrite compacts s, and waits until the blob file is rewritten, or that has failed.
 func (thinned thinnedStore) rewrite(t *testing.T, s *store) (isRewritten bool) {
@@ -87,7 +88,7 @@ func TestEachBackgroundReadFails(t *testing.T) {
 	for _, test := range []struct {
 		cause syscall.Errno
 		files func(name string) bool
-	}{{syscall.EIO, isBlob}, {syscall.ENOMEM, isTable}} {
+	}{{syscall.EIO, isBlob}, {syscall.ENOMEM, pebblefmt.IsTable}} {
 		isRead := func(op memfs.Op, name string) bool { return op == memfs.OpReadAt && test.files(name) }
 		for n, fired := 1, true; fired; n++ {
 			fs := thinned.fs.KillClone()
@@ -143,7 +144,7 @@ func TestUnreadableFileAtOpen(t *testing.T) {
 	t.Parallel()
 	thinned := newThinnedStore(t, true)
 	noError(t, writeFile(thinned.fs, "d/store-1/"+corruptFile, (&corruptionError{thinned.blob, "test"}).mark()))
-	for _, part := range []string{manifestPrefix, tableSuffix, blobSuffix} {
+	for _, part := range []string{pebblefmt.ManifestPrefix, pebblefmt.TableSuffix, pebblefmt.BlobSuffix} {
 		for _, failing := range []memfs.Op{memfs.OpOpen, memfs.OpReadAt} {
 			for _, cause := range []syscall.Errno{syscall.EIO, syscall.EMFILE, syscall.ENOMEM, syscall.EACCES} {
 				fs := thinned.fs.KillClone()

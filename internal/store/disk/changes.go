@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -196,7 +197,7 @@ func (r *reader) readAhead(c *changeRead, p *changeChunk) error {
 	if err := r.readVersion(c.key, c.position, false, r.it.SeekGE); err != nil {
 		return err
 	}
-	if v := r.it.LazyValue(); r.v.Length > smallValueBytes && blobFetcher(v) != nil {
+	if v := r.it.LazyValue(); r.v.Length > smallValueBytes && pebblefmt.InBlobFile(v) {
 		c.v = r.v
 		c.deferred, p.bytes = v.Clone(p.bytes, &c.fetcher) // it is valid until the iterator is closed
 		return nil

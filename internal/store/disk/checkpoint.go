@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -31,6 +32,9 @@ func (s *store) CheckpointFormat() uint64 { return checkpointFormat }
 // Checkpoint implements checkpoint.Store, for the store in use. No Commit runs meanwhile. A Trim may: each of its
 // batches records its progress.
 func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
+	if err := linkedPebble().Checkpoints; err != nil { // the host then sends a full snapshot
+		return nil, wrap(err)
+	}
 	if s = s.dataDir.inUse(); s == nil {
 		return nil, wrap(errClosed)
 	}
@@ -45,7 +49,7 @@ func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 	defer s.release()
 	c := &pinnedFiles{store: s}
 	var err error
-	if c.memory, c.tables, err = s.pins.capture(func(dir string) error { return s.db.Checkpoint(dir) }); err == nil {
+	if c.taken, err = s.pins.Checkpoint(s.db); err == nil {
 		err = c.list()
 	}
 	// A checkpoint of a truncated MANIFEST would look valid, but be missing commands.
@@ -59,22 +63,15 @@ func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 
 // pinnedFiles is a checkpoint.Checkpoint. It does not keep its store open, or a restore would have to wait for it.
 type pinnedFiles struct {
-	store  *store
-	memory pebblevfs.FS // holds the MANIFEST and the markers
-	tables []string     // paths
-	files  []checkpoint.File
+	store *store
+	taken pebblefmt.Checkpoint
+	files []checkpoint.File
 }
 
-// list finds the files and their sizes. Pebble's options and its empty WAL are left out: each start rewrites them.
+// list finds the files and their sizes.
 func (c *pinnedFiles) list() error {
-	names, err := c.memory.List(c.store.pins.target)
-	if err != nil {
-		return err
-	}
-	names = slices.DeleteFunc(names, func(n string) bool {
-		return strings.HasPrefix(n, "OPTIONS-") || strings.HasSuffix(n, ".log")
-	})
-	for _, table := range c.tables {
+	names := slices.Clone(c.taken.Metadata)
+	for _, table := range c.taken.Tables {
 		names = append(names, fspath.Base(table))
 	}
 	slices.Sort(names)
@@ -82,7 +79,7 @@ func (c *pinnedFiles) list() error {
 		files, at := c.locate(name)
 		info, err := files.Stat(at)
 		if err == nil {
-			err = checkName(name)
+			err = pebblefmt.CheckName(name)
 		}
 		if err != nil {
 			return err
@@ -93,10 +90,10 @@ func (c *pinnedFiles) list() error {
 }
 
 func (c *pinnedFiles) locate(name string) (files pebblevfs.FS, at string) {
-	if s := c.store; isTable(name) {
+	if s := c.store; pebblefmt.IsTable(name) {
 		return s.dataDir.pebbleFS(), fspath.Join(s.dataDir.store(s.number), name)
 	}
-	return c.memory, fspath.Join(c.store.pins.target, name)
+	return c.taken.Memory, fspath.Join(c.taken.Dir, name)
 }
 
 // Files implements checkpoint.Checkpoint.
@@ -137,7 +134,11 @@ func (c *pinnedFiles) Verify(f checkpoint.File) error {
 		return err
 	}
 	defer content.Close()
-	if err := c.store.VerifyFile(f, content); err != nil {
+	err = c.store.VerifyFile(f, content)
+	if errors.Is(err, ErrUnsupportedPebble) {
+		return wrap(err)
+	}
+	if err != nil {
 		_, at := c.locate(f.Name)
 		c.store.fail(unreadable(at, err))
 	}
@@ -156,7 +157,7 @@ func (c *pinnedFiles) Err() error {
 // obsoleteBytes is the size of the files that the store no longer uses.
 func (c *pinnedFiles) obsoleteBytes() (bytes int64) {
 	byName := func(f checkpoint.File, name string) int { return strings.Compare(f.Name, name) }
-	for _, table := range c.store.pins.obsoleteTables() {
+	for _, table := range c.store.pins.Obsolete() {
 		if i, found := slices.BinarySearchFunc(c.files, fspath.Base(table), byName); found {
 			bytes += c.files[i].Size
 		}
@@ -175,8 +176,8 @@ func checkPinned(pinned, free int64) error {
 // Close implements checkpoint.Checkpoint. Files that it does not remove are removed at the next start.
 func (c *pinnedFiles) Close() {
 	s := c.store
-	obsolete := s.pins.unpin(c.tables)
-	if c.tables = nil; s.acquire() != nil {
+	obsolete := s.pins.Unpin(c.taken.Tables)
+	if c.taken.Tables = nil; s.acquire() != nil {
 		return
 	}
 	defer s.release()
@@ -226,11 +227,11 @@ func (f *dataDir) fill(dir string, files *checkpoint.Received) error {
 		return err
 	}
 	for i, file := range files.Files {
-		if err := checkName(file.Name); err != nil {
+		if err := pebblefmt.CheckName(file.Name); err != nil {
 			return err
 		}
 		to := fspath.Join(dir, file.Name)
-		if f.FS == nil && isTable(file.Name) && dirpin.Check(to) == nil && os.Link(files.Path(i), to) == nil {
+		if f.FS == nil && pebblefmt.IsTable(file.Name) && dirpin.Check(to) == nil && os.Link(files.Path(i), to) == nil {
 			continue
 		}
 		if err := f.copyFile(files, i, to); err != nil {

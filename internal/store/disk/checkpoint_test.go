@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -116,7 +117,7 @@ func TestCheckpointPinsTables(t *testing.T) {
 	}
 	first.Close()
 	first.Close()
-	obsolete := s.pins.obsoleteTables()
+	obsolete := s.pins.Obsolete()
 	if len(obsolete) == 0 || second.(*pinnedFiles).obsoleteBytes() == 0 {
 		t.Fatal("no table has become obsolete")
 	}
@@ -178,7 +179,7 @@ func TestVerifyFile(t *testing.T) {
 			t.Errorf("%s: accepted another length", name)
 		}
 	}
-	if !slices.Contains(kinds, tableSuffix) || !slices.Contains(kinds, blobSuffix) {
+	if !slices.Contains(kinds, pebblefmt.TableSuffix) || !slices.Contains(kinds, pebblefmt.BlobSuffix) {
 		t.Errorf("the files are %v", kinds)
 	}
 	for _, name := range []string{

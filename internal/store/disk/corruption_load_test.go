@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -178,7 +179,8 @@ func (m *loadedMember) read(s kv.DurableStore, from []byte) {
 // chooseCorruption returns a function that overwrites a block. Each kind of file gets its share.
 func (m *loadedMember) chooseCorruption() func() {
 	const sectorBytes = 4096
-	kind, choice := []string{blobSuffix, blobSuffix, tableSuffix, manifestPrefix, ""}[m.r.IntN(5)], m.r.Int64()
+	kinds := []string{pebblefmt.BlobSuffix, pebblefmt.BlobSuffix, pebblefmt.TableSuffix, pebblefmt.ManifestPrefix, ""}
+	kind, choice := kinds[m.r.IntN(5)], m.r.Int64()
 	return func() {
 		var names []string
 		for _, dir := range []string{"d", "d/store-1"} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -40,8 +41,8 @@ func TestMixedStores(t *testing.T) {
 	noError(t, errors.Join(d.Sync(), d.Close()))
 	names, err := fs.List("d/store-1")
 	noError(t, err)
-	blob := names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, blobSuffix) })]
-	table, err := fs.Create("d/store-1/" + strings.TrimSuffix(blob, blobSuffix) + tableSuffix)
+	blob := names[slices.IndexFunc(names, isBlob)]
+	table, err := fs.Create("d/store-1/" + strings.TrimSuffix(blob, pebblefmt.BlobSuffix) + pebblefmt.TableSuffix)
 	noError(t, err)
 	noError(t, table.Close())
 	if _, err := Open(Options{Dir: "d", FS: fs, Deterministic: true}); !errors.Is(err, balsa.ErrCorrupt) {

@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -272,7 +273,7 @@ func (f *dataDir) hasCorruptInode(number uint64) bool {
 // hasKeys reports whether a store has been written to. currentFile names the first store before that happens.
 func (f *dataDir) hasKeys(number uint64) (bool, error) {
 	names, err := f.stage.List(f.store(number))
-	return slices.ContainsFunc(names, isTable), err
+	return slices.ContainsFunc(names, pebblefmt.IsTable), err
 }
 
 const (

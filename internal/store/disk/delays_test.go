@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -39,7 +40,7 @@ func TestDelays(t *testing.T) {
 			defer d.Close()
 			var stalled atomic.Bool
 			fs.SetHook(func(op memfs.Op, name string) error {
-				if op == c.op && isTable(name) && !stalled.Swap(true) {
+				if op == c.op && pebblefmt.IsTable(name) && !stalled.Swap(true) {
 					time.Sleep(2 * time.Second)
 				}
 				return nil

@@ -1,6 +1,10 @@
 package disk
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
+)
 
 // deleteQueue holds the keys of the versions that a trim has found and not yet deleted. Each also implies an event.
 //
@@ -22,8 +26,6 @@ type trimMark struct {
 }
 
 const (
-	// nodeBytes is the minimum overhead that Pebble reserves in a memtable for an entry.
-	nodeBytes = 190
 	// eventKeyBytes is the length of an event's key, and sliceBytes the size of a slice header.
 	eventKeyBytes, sliceBytes = 2 + positionBytes, 24
 	// queueChunkBytes is how much memory for keys is allocated at a time.
@@ -35,7 +37,7 @@ func (d *deleteQueue) memoryBytes() int64 { return d.keyBytes + sliceBytes*int64
 
 // memtableBytes returns the size of a batch that deletes all versions and their events, as Pebble counts it.
 func (d *deleteQueue) memtableBytes() int64 {
-	return d.keyBytes + (2*nodeBytes+eventKeyBytes)*int64(len(d.keys))
+	return d.keyBytes + (2*pebblefmt.NodeBytes+eventKeyBytes)*int64(len(d.keys))
 }
 
 // reserve returns an empty slice to which n bytes can be appended.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // directAlignment is what O_DIRECT requires of offsets and lengths.
@@ -25,7 +26,7 @@ func openDirect(name string) (checkpoint.Content, error) {
 	if err != nil {
 		return nil, err
 	}
-	buf, err := syscall.Mmap(-1, 0, verifyBytes+directAlignment, syscall.PROT_READ|syscall.PROT_WRITE,
+	buf, err := syscall.Mmap(-1, 0, pebblefmt.VerifyBytes+directAlignment, syscall.PROT_READ|syscall.PROT_WRITE,
 		syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
 		return nil, errors.Join(err, file.Close())

@@ -15,6 +15,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/base/abspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -76,10 +77,10 @@ type store struct {
 	db      *pebble.DB
 	logger  *slog.Logger
 
-	opened    atomic.Bool // pebble.Open has returned
-	readOnly  bool        // it is a corruptStore
-	diagnosis string      // see Diagnosis
-	pins      *pinningFS  // see checkpoint.go
+	opened    atomic.Bool     // pebble.Open has returned
+	readOnly  bool            // it is a corruptStore
+	diagnosis string          // see Diagnosis
+	pins      *pebblefmt.Pins // see checkpoint.go
 
 	manifestSynced, manifestChecked atomic.Pointer[manifestEnd] // see checkManifest
 
@@ -119,6 +120,9 @@ type store struct {
 // Open verifies the store's metadata. No file changes until the first Commit, Trim, Sync or Successor, so a caller that
 // rejects the state and closes the disk leaves the directory as it was.
 func Open(o Options) (kv.Disk, error) {
+	if err := linkedPebble().Store; err != nil { // or an intact store could seem corrupt, and be replaced
+		return nil, &openError{o.Dir, err}
+	}
 	o.CacheBytes = orDefault(o.CacheBytes, cacheBytes)
 	o.MemtableBytes = orDefault(o.MemtableBytes, memtableBytes)
 	o.blockKeys = orDefault(o.blockKeys, blockKeys)
@@ -229,8 +233,13 @@ func (s *store) openPebble(exists bool) (err error) {
 	err = s.dataDir.stage.MkdirAll(dir) // Pebble would not make its name durable
 	end()
 	if err == nil {
-		s.db, err = s.openDB(dir, o)
+		err = s.openDB(dir, o)
 	}
+	return err
+}
+
+func (s *store) openDB(dir string, o *pebble.Options) (err error) {
+	s.db, s.pins, err = pebblefmt.Open(dir, o, s.dataDir.Deterministic)
 	return err
 }
 
@@ -254,39 +263,52 @@ func (s *store) awaitWriting(category pebblevfs.DiskWriteCategory) error {
 	case <-s.dataDir.writable:
 	case <-s.failed:
 	}
-	if category == rewriteCategory {
+	if category == pebblefmt.RewriteCategory {
 		return s.prepareRewrite()
 	}
 	return nil
 }
 
-func (s *store) options() *pebble.Options {
-	o := &s.dataDir.Options
-	files := checkingFS{s.dataDir.timedFS(), s.reportUnlessStopped, &s.rewrite}
-	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced}
+// baseOptions returns the options that do not depend on a store. Pebble's self-test uses them too.
+func baseOptions(memtableBytes int64) *pebble.Options {
 	p := &pebble.Options{
-		FS:                          guarded,
-		Cache:                       s.dataDir.cache,
 		Comparer:                    comparer,
-		FormatMajorVersion:          pebble.FormatValueSeparation, // pinned: a format upgrade is irreversible
-		DisableWAL:                  true,                         // the Raft log serves as the WAL
-		MemTableSize:                uint64(o.MemtableBytes),
+		FormatMajorVersion:          pebblefmt.Format,
+		DisableWAL:                  true, // the Raft log serves as the WAL
+		MemTableSize:                uint64(memtableBytes),
 		MemTableStopWritesThreshold: math.MaxInt32, // see pace.go
 		L0CompactionThreshold:       sublevelsMin,
-		L0StopWritesThreshold:       math.MaxInt32,               // as above
-		MaxManifestFileSize:         max(o.MemtableBytes, 1<<20), // Open reads all of it into memory
+		L0StopWritesThreshold:       math.MaxInt32,             // as above
+		MaxManifestFileSize:         max(memtableBytes, 1<<20), // Open reads all of it into memory
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, 2 },
-		Logger:                      logger{s},
-		EventListener: &pebble.EventListener{
-			BackgroundError: s.backgroundError,
-			DataCorruption:  s.corruptionFound,
-			FlushBegin:      s.pace.onFlushBegin,
-			FlushEnd:        s.pace.onFlushEnd,
-			CompactionEnd:   func(pebble.CompactionInfo) { s.pace.signal() },
+	}
+	for i := range p.Levels {
+		// With the default threshold, values of a few KiB would be read and decompressed in pairs.
+		p.Levels[i].BlockSize, p.Levels[i].BlockSizeThreshold = blockBytes, 25
+		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
+	}
+	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // Pebble skips the last level's filters
+	// Each table of a flush has a blob file, which outlives it. With Pebble's size, there would be 600 for each GB. The
+	// lower levels keep their sizes, which bound the disk space that a compaction needs.
+	p.TargetFileSizes[0], p.TargetFileSizes[1] = max(memtableBytes/2, flushFileBytesMin), 4<<20
+	return p
+}
 
-			BlobFileRewriteBegin: s.rewrite.onBegin,
-			BlobFileRewriteEnd:   s.onRewriteEnd,
-		},
+func (s *store) options() *pebble.Options {
+	o := &s.dataDir.Options
+	p := baseOptions(o.MemtableBytes)
+	files := checkingFS{s.dataDir.timedFS(), s.reportUnlessStopped, &s.rewrite}
+	p.FS = &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced}
+	p.Cache, p.Logger = s.dataDir.cache, logger{s}
+	p.EventListener = &pebble.EventListener{
+		BackgroundError: s.backgroundError,
+		DataCorruption:  s.corruptionFound,
+		FlushBegin:      s.pace.onFlushBegin,
+		FlushEnd:        s.pace.onFlushEnd,
+		CompactionEnd:   func(pebble.CompactionInfo) { s.pace.signal() },
+
+		BlobFileRewriteBegin: s.rewrite.onBegin,
+		BlobFileRewriteEnd:   s.onRewriteEnd,
 	}
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
@@ -295,15 +317,8 @@ func (s *store) options() *pebble.Options {
 		}
 	}
 	for i := range p.Levels {
-		// With the default threshold, values of a few KiB would be read and decompressed in pairs.
-		p.Levels[i].BlockSize, p.Levels[i].BlockSizeThreshold = blockBytes, 25
 		p.Levels[i].Compression = s.compression
-		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
-	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // Pebble skips the last level's filters
-	// Each table of a flush has a blob file, which outlives it. With Pebble's size, there would be 600 for each GB. The
-	// lower levels keep their sizes, which bound the disk space that a compaction needs.
-	p.TargetFileSizes[0], p.TargetFileSizes[1] = max(o.MemtableBytes/2, flushFileBytesMin), 4<<20
 	if o.SortDir != "" {
 		// A flush waits for two fsyncs per table.
 		for i := range p.TargetFileSizes {

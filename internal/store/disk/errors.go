@@ -61,10 +61,13 @@ func (e firstLine) Error() string {
 }
 
 // unreadable classifies an error about a file or a directory as corruption. It leaves those of the operating system to
-// readError.
+// readError, and ErrUnsupportedPebble as it is.
 func unreadable(where string, err error) error {
 	if errors.Is(err, errCorrupt) {
 		return wrap(err)
+	}
+	if errors.Is(err, ErrUnsupportedPebble) {
+		return err
 	}
 	isOfSystem := errors.As(err, new(*fs.PathError)) || errors.As(err, new(syscall.Errno))
 	if isOfSystem && !errors.Is(err, fs.ErrNotExist) {

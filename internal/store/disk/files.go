@@ -2,7 +2,6 @@ package disk
 
 import (
 	"runtime"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -10,15 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/dirpin"
 	"github.com/balsa-raft/balsa/internal/base/simdisk"
 	"github.com/balsa-raft/balsa/internal/store/disk/diskfs"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/openfiles"
 )
-
-const tableSuffix, blobSuffix = ".sst", ".blob"
-
-// isTable reports whether a file holds keys or values.
-func isTable(name string) bool {
-	return strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
-}
 
 // pebbleFS returns the file system that Pebble uses for the directory.
 func (f *dataDir) pebbleFS() pebblevfs.FS {
@@ -45,7 +38,7 @@ type nativeTables struct {
 }
 
 func (n nativeTables) fsFor(name string) pebblevfs.FS {
-	if isTable(name) {
+	if pebblefmt.IsTable(name) {
 		return n.tables
 	}
 	return n.FS

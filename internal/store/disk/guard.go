@@ -2,13 +2,14 @@ package disk
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"runtime"
-	"strings"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/balsa-raft/balsa/internal/store/disk/diskfs"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // guard wraps the file system that Pebble writes to. The first error stops the store, and no error is reported to
@@ -39,7 +40,7 @@ func (g *guard) do(f func() error) {
 
 // Create blocks a compaction until the first write to the store, because tables are too large to be staged.
 func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if isTable(name) {
+	if pebblefmt.IsTable(name) {
 		if err := g.await(category); err != nil {
 			return nil, err
 		}
@@ -47,23 +48,26 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	//mutant:skip disk-marker-before-manifest-is-synced
 	g.syncBeforeMarker(name)
 	f := &guardedFile{g: g, category: category}
-	if strings.HasPrefix(g.PathBase(name), manifestPrefix) {
+	if pebblefmt.IsManifest(name) {
 		f.manifest = name
 	}
-	if isTable(name) {
+	if pebblefmt.IsTable(name) {
 		f.buffer = make([]byte, 0, tableWriteBytes)
 	}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
 		return err
 	})
+	if f.File == nil {
+		f.File = diskfs.Unusable(name)
+	}
 	return f, nil
 }
 
 // syncBeforeMarker fsyncs the directory before a marker is created or removed. Pebble creates a MANIFEST and its
 // marker, and removes the old marker, before one fsync. A power failure could keep a later step without the earlier.
 func (g *guard) syncBeforeMarker(name string) {
-	if !strings.HasPrefix(g.PathBase(name), "marker.") {
+	if !pebblefmt.IsMarker(name) {
 		return
 	}
 	g.do(func() error {
@@ -74,18 +78,6 @@ func (g *guard) syncBeforeMarker(name string) {
 		return errors.Join(dir.Sync(), dir.Close())
 	})
 }
-
-// Open returns an empty file for Pebble's WAL, which is disabled, and for its options. Both are rewritten at each
-// start, so their corruption or loss must fail neither a start nor a checkpoint.
-func (g *guard) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	if strings.HasSuffix(name, ".log") || strings.HasPrefix(g.PathBase(name), "OPTIONS-") {
-		return vfs.NewMemFile(nil), nil
-	}
-	return g.FS.Open(name, opts...)
-}
-
-// Lock does nothing: the directory above is locked, and Pebble would truncate a file.
-func (g *guard) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 func (g *guard) OpenDir(name string) (vfs.File, error) {
 	f, err := g.FS.OpenDir(name)
@@ -110,7 +102,8 @@ func (g *guard) Remove(name string) error {
 
 func (g *guard) Unwrap() vfs.FS { return g.FS }
 
-// guardedFile is a file or directory that Pebble has opened for writing. After an error its File may be nil.
+// guardedFile is a file or directory that Pebble has opened for writing. If it could not be created, its
+// File is diskfs.Unusable.
 type guardedFile struct {
 	vfs.File
 	g        *guard
@@ -188,18 +181,8 @@ func (f *guardedFile) Preallocate(offset, length int64) error {
 }
 
 func (f *guardedFile) Close() error {
-	if f.File == nil {
-		return nil
-	}
 	f.flush()
 	err := f.File.Close()
 	f.g.do(func() error { return err })
 	return nil
-}
-
-func (f *guardedFile) Fd() uintptr {
-	if f.File == nil {
-		return vfs.InvalidFd
-	}
-	return f.File.Fd()
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -43,7 +44,7 @@ func TestConcurrentReadsOfLongValues(t *testing.T) {
 			most = max(most, inFlight)
 		}
 		fs.SetHook(func(op memfs.Op, name string) error {
-			if op == memfs.OpReadAt && strings.HasSuffix(name, blobSuffix) {
+			if op == memfs.OpReadAt && strings.HasSuffix(name, pebblefmt.BlobSuffix) {
 				count(1)
 				time.Sleep(time.Millisecond)
 				count(-1)

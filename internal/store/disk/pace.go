@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // pace applies backpressure, so that writes do not outrun the disk. Pebble has its own write stalls, but they block
@@ -121,7 +123,7 @@ func (s *store) flushEarly(bytes int64) {
 func (s *store) stalled() bool {
 	m := s.db.Metrics()
 	s.resizeCache(m)
-	s.pace.throttle.adjust(int64(m.Levels[0].Sublevels), totalFileBytes(m), s.State().Bytes-s.Trimmed())
+	s.pace.throttle.adjust(int64(m.Levels[0].Sublevels), pebblefmt.FileBytes(m), s.State().Bytes-s.Trimmed())
 	// A compaction has two descriptors for each sublevel, and holds them whatever the size of the file cache.
 	sublevels := min(sublevelsMax, max(sublevelsMin, s.dataDir.cachedFiles/3))
 	return m.MemTable.Size >= uint64(memtablesMax*s.dataDir.MemtableBytes) || int(m.Levels[0].Sublevels) >= sublevels
@@ -156,5 +158,5 @@ func (s *store) runMaintenance() {
 			return
 		}
 	}
-	s.db.TestOnlyWaitForCleaning()
+	pebblefmt.AwaitDeletions(s.db)
 }

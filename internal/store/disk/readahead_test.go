@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -47,7 +48,7 @@ func onColdStore(t *testing.T, test func(*testing.T, *coldStore)) {
 		noError(t, s.Sync()) // until the first write, the staging file system serializes reads
 		synctest.Wait()
 		fs.SetHook(func(op memfs.Op, name string) error {
-			if op == memfs.OpReadAt && isTable(name) {
+			if op == memfs.OpReadAt && pebblefmt.IsTable(name) {
 				if time.Sleep(time.Millisecond); s.reads.Add(1) == s.failingRead {
 					return syscall.EIO
 				}

@@ -5,12 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"maps"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -48,11 +46,15 @@ func (f *dataDir) readCorrupt(read func(*corruptStore) error) error {
 }
 
 func (f *dataDir) openCorrupt() error {
+	if err := linkedPebble().Rebuild; err != nil {
+		return err
+	}
 	if len(f.corrupt) != 1 {
 		return errors.New("it is unknown which store was in use")
 	}
 	s := f.readOnlyStore(f.corrupt[0])
-	if _, scan, err := readManifest(s.options().FS, f.store(s.number)); err != nil || scan.corrupt || scan.records < 2 {
+	_, scan, err := readManifest(s.options().FS, f.store(s.number))
+	if err != nil || scan.Corrupt || scan.Records < 2 {
 		return errors.New("the MANIFEST is unreadable")
 	}
 	listed, err := s.readListing()
@@ -82,18 +84,16 @@ func (s *store) readListing() (map[string]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	listed, err := listedFiles(db)
+	listed, err := pebblefmt.LiveFiles(db)
 	return listed, errors.Join(err, db.Close())
 }
 
 // openReadOnly opens Pebble without background work. To read keys, it needs the result of readListing.
 func (s *store) openReadOnly(listed map[string]int64) (*pebble.DB, error) {
 	o := s.options()
-	o.ReadOnly, o.DisableConsistencyCheck, o.DisableTableStats = true, true, true
-	o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}
-	o.FS, o.FileCache = listingFS{o.FS, listed}, newFileCache(cachedFiles(0))
+	o.FileCache = newFileCache(cachedFiles(0))
 	defer o.FileCache.Unref()
-	db, err := pebble.Open(s.dataDir.store(s.number), o)
+	db, err := pebblefmt.OpenCorrupt(s.dataDir.store(s.number), o, listed)
 	if err != nil {
 		return nil, firstLine{err}
 	}
@@ -106,17 +106,6 @@ func (f *dataDir) closeCorrupt() {
 		<-s.closed
 		f.old.s = nil
 	}
-}
-
-// listingFS lists missing files too. Pebble panics when it needs a blob file that was not in the directory.
-type listingFS struct {
-	pebblevfs.FS
-	listed map[string]int64
-}
-
-func (l listingFS) List(dir string) ([]string, error) {
-	names, err := l.FS.List(dir)
-	return append(slices.DeleteFunc(names, isTable), slices.Sorted(maps.Keys(l.listed))...), err
 }
 
 // ReadCorrupt serves a request of another member's Rebuild, from the corrupt store for which s is the placeholder.

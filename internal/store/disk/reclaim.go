@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // Pebble frees space in compactions, which only writes trigger. After many deletes there may be no writes: the disk is
@@ -103,13 +103,7 @@ func (s *store) shouldCompact(trimmed, live int64, fileBytes func() int64) bool 
 	return fileBytes() >= reclaimShare*live+reclaimMin
 }
 
-func (s *store) fileBytes() int64 { return totalFileBytes(s.db.Metrics()) }
-
-// totalFileBytes returns the size of a store's files. Pebble's DiskSpaceUsage alone omits the blob files that existed
-// when the store was opened, because their counter Local.LiveSize starts at zero.
-func totalFileBytes(m *pebble.Metrics) int64 {
-	return int64(m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize)
-}
+func (s *store) fileBytes() int64 { return pebblefmt.FileBytes(s.db.Metrics()) }
 
 // tombstonesSlowReads reports whether reads have spent as much on Pebble's tombstones as removing those would cost.
 func (s *store) tombstonesSlowReads() bool {

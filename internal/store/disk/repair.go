@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/dirpin"
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // With Options.EvidenceDir, a corrupt store is replaced in three steps (ADR 24):
@@ -78,7 +80,7 @@ func (s *store) report(err error) {
 	f.reporting.Do(func() {
 		f.Logger.Error("found corruption in the store", "path", d.where, "error", d)
 		// Open finds corruption of the other files by itself.
-		if dir := f.store(s.number); isTable(d.where) || d.where == wholeStore {
+		if dir := f.store(s.number); pebblefmt.IsTable(d.where) || d.where == wholeStore {
 			if err := errors.Join(writeFile(f.files, fspath.Join(dir, corruptFile), d.mark()),
 				f.files.SyncDir(dir)); err != nil {
 				f.Logger.Warn("failed to mark the store as corrupt", "error", err)
@@ -121,7 +123,7 @@ func (f *dataDir) checkMark() error {
 	s := f.readOnlyStore(f.current)
 	live, err := s.readListing()
 	if err != nil {
-		return unreadable(f.store(f.current), err)
+		return unreadable(f.store(f.current), cmp.Or(linkedPebble().Rebuild, err))
 	}
 	if size, ok := live[name]; ok {
 		// Either read may succeed alone, and only that through the page cache reports every device error as data loss.
@@ -250,7 +252,7 @@ func (f *dataDir) keepEvidence(d *corruptionError, all bool) error {
 		for _, name := range names {
 			from := fspath.Join(f.store(number), name)
 			info, err := f.pebbleFS().Stat(from)
-			wanted := from == d.where || strings.HasPrefix(name, manifestPrefix)
+			wanted := from == d.where || pebblefmt.IsManifest(name)
 			if all || wanted && err == nil && info.Size() <= evidenceFileBytesMax {
 				if err := f.stage.Rename(from, fspath.Join(f.EvidenceDir, name)); err != nil {
 					return err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -123,7 +124,7 @@ func TestCorruptStoreIsReplaced(t *testing.T) {
 		name := corruptMatching(t, dir, f[0], f[1], 40)
 		err := finders[f[2]](s)
 		if n, _ := s.Corruption(); !errors.Is(err, balsa.ErrCorrupt) || n != 1 ||
-			isTable(name) && !strings.Contains(err.Error(), name) {
+			pebblefmt.IsTable(name) && !strings.Contains(err.Error(), name) {
 			t.Fatalf("%s: found %d: %v", c, n, err)
 		}
 		orFatal(t, s.Close())
@@ -184,7 +185,7 @@ func TestScrubResumes(t *testing.T) {
 	live, err := s.liveFiles()
 	orFatal(t, err)
 	names := slices.Sorted(maps.Keys(live))
-	p := scrubProgress{started: time.Now().UnixMilli(), store: s.number, file: numberOfTable(names[0])}
+	p := scrubProgress{started: time.Now().UnixMilli(), store: s.number, file: pebblefmt.FileNumber(names[0])}
 	start := time.Now()
 	for range 2 { // the second is not due
 		orFatal(t, s.scrub(t.Context(), time.Hour, &p))

@@ -9,12 +9,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestRests: flushes and compactions pause only while there are writes and they do not lag.
 func TestRests(t *testing.T) {
-	const flush, merge, ms, gb = "pebble-memtable-flush", "pebble-compaction", time.Millisecond, 1 << 30
+	const flush, merge, ms, gb = pebblefmt.FlushCategory, pebblefmt.CompactionCategory, time.Millisecond, 1 << 30
 	for _, c := range []struct {
 		name        string
 		before      func(*throttle)

@@ -5,20 +5,17 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable/blob"
-	sstblock "github.com/cockroachdb/pebble/v2/sstable/block"
 
 	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -53,16 +50,22 @@ type Salvaged struct {
 
 // Salvage copies the current version of each readable key from the files of a corrupt store, without their history.
 func Salvage(o SalvageOptions) (Salvaged, error) {
+	if err := linkedPebble().Salvage; err != nil {
+		return Salvaged{}, err
+	}
+	manifest, errManifest := newestManifest(o.Source) // as much as is readable
+	catalog, err := pebblefmt.ReadCatalog(manifest)
+	if err != nil {
+		return Salvaged{}, err
+	}
+	catalog.HasGaps = catalog.HasGaps || errors.Is(errManifest, bounded.ErrTooLarge)
 	db, err := pebble.Open(o.Temp, &pebble.Options{
 		Comparer: comparer, DisableWAL: true, MemTableSize: memtableBytes, Logger: quietLogger{pebble.DefaultLogger},
 	})
 	if err != nil {
 		return Salvaged{}, err
 	}
-	s := salvager{SalvageOptions: o, db: db, blobs: map[uint64]*blobFile{}}
-	manifest, errManifest := newestManifest(o.Source) // as much as is readable
-	s.catalog = readCatalog(manifest)
-	s.catalog.gaps = s.catalog.gaps || errors.Is(errManifest, bounded.ErrTooLarge)
+	s := salvager{SalvageOptions: o, catalog: catalog, db: db, blobs: map[uint64]*pebblefmt.BlobReader{}}
 	tables := s.tables()
 	for i, number := range tables {
 		s.mergeTable(number)
@@ -80,12 +83,12 @@ func (quietLogger) Infof(string, ...any) {}
 // value. So of two rows with one key, the greater bytes win.
 type salvager struct {
 	SalvageOptions
-	catalog catalog
-	blobs   map[uint64]*blobFile
+	catalog pebblefmt.Catalog
+	blobs   map[uint64]*pebblefmt.BlobReader
 	db      *pebble.DB
 	holes   [][2][]byte // the bounds of unreadable rows
 	result  Salvaged
-	err     error // the first error of db or Target
+	err     error // the first error of db or Target, or ErrUnsupportedPebble
 }
 
 type rowState byte
@@ -100,91 +103,101 @@ const (
 
 // newestManifest returns the content of the MANIFEST that the marker names or, without one, of the newest.
 func newestManifest(dir string) ([]byte, error) {
-	files, _ := os.ReadDir(dir) // sorted, so markers come last
-	name := ""
-	for _, f := range files {
-		if i := strings.Index(f.Name(), manifestPrefix); i >= 0 {
-			name = f.Name()[i:]
-		}
+	files, _ := os.ReadDir(dir)
+	names := make([]string, len(files))
+	for i, f := range files {
+		names[i] = f.Name()
 	}
-	return bounded.ReadFile(filepath.Join(dir, name), bounded.ManifestBytesMax)
+	return bounded.ReadFile(filepath.Join(dir, pebblefmt.NewestManifest(names)), bounded.ManifestBytesMax)
 }
 
 func fileNumbers(dir, suffix string) (numbers []uint64) {
 	files, _ := os.ReadDir(dir)
 	for _, f := range files {
-		digits, ok := strings.CutSuffix(f.Name(), suffix)
-		if n, err := strconv.ParseUint(digits, 10, 64); ok && err == nil {
+		if n := pebblefmt.FileNumber(f.Name()); n != 0 && strings.HasSuffix(f.Name(), suffix) {
 			numbers = append(numbers, n)
 		}
 	}
 	return numbers
 }
 
-func numberedFile(dir string, number uint64, suffix string) string {
-	return filepath.Join(dir, fmt.Sprintf("%06d%s", number, suffix))
+// open opens a table or a blob file. One that cannot be opened is empty.
+func (s *salvager) open(number uint64, suffix string) (_ pebblefmt.File, done func()) {
+	f, _ := os.Open(filepath.Join(s.Source, pebblefmt.FileName(number, suffix))) // a nil file returns errors
+	file := pebblefmt.File{ReaderAt: f}
+	if info, err := f.Stat(); err == nil {
+		file.Size = info.Size()
+	}
+	return file, func() { f.Close() }
 }
 
 func (s *salvager) tables() []uint64 {
-	all := slices.Sorted(maps.Keys(s.catalog.tables))
-	present := fileNumbers(s.Source, tableSuffix)
-	isUnlisted := func(n uint64) bool { _, known := s.catalog.obsolete[n]; return !known }
-	if s.catalog.gaps || s.Unlisted && slices.ContainsFunc(present, isUnlisted) {
+	all := slices.Sorted(maps.Keys(s.catalog.Tables))
+	present := fileNumbers(s.Source, pebblefmt.TableSuffix)
+	isUnlisted := func(n uint64) bool { _, known := s.catalog.Obsolete[n]; return !known }
+	if s.catalog.HasGaps || s.Unlisted && slices.ContainsFunc(present, isUnlisted) {
 		// It is unknown whether tables are missing, or whether one is obsolete and has keys that were deleted since.
 		all, s.result.Metadata, s.result.Ranges = present, true, [][2]string{{}}
 	}
-	return slices.DeleteFunc(all, func(n uint64) bool { return s.catalog.obsolete[n] })
+	return slices.DeleteFunc(all, func(n uint64) bool { return s.catalog.Obsolete[n] })
 }
 
 func (s *salvager) mergeTable(number uint64) {
-	file, done := openReadable(numberedFile(s.Source, number, tableSuffix))
+	file, done := s.open(number, pebblefmt.TableSuffix)
 	defer done()
-	blocks, indexed := dataBlocks(file)
-	t, listed := s.catalog.tables[number]
-	var inferred map[blob.ReferenceID]*blobFile
+	blocks, indexed := decoder().DataBlocks(file)
+	t, listed := s.catalog.Tables[number]
+	var inferred blobsByReference
 	if !listed {
-		t = listedTable{smallest: []byte{0, 0}, largest: []byte{0xff, 0}}
+		t = pebblefmt.Table{Smallest: []byte{0, 0}, Largest: []byte{0xff, 0}}
 		inferred = s.inferBlobs(number, file, blocks)
 	}
-	last, inHole, found := t.smallest, false, false
+	last, inHole, found := t.Smallest, false, false
 	for _, h := range blocks {
-		rows, err := readRows(file, h)
+		rows, err := pebblefmt.ReadRows(file, h)
+		if indexed && errors.Is(err, ErrUnsupportedPebble) { // without an index, it may be another kind of block
+			s.setErr(err)
+		}
 		if err != nil || len(rows) == 0 {
 			inHole = true
 			continue
 		}
 		if inHole {
-			s.holes = append(s.holes, [2][]byte{last, rows[0].key})
+			s.holes = append(s.holes, [2][]byte{last, rows[0].Key})
 		}
-		last, inHole, found = rows[len(rows)-1].key, false, true
+		last, inHole, found = rows[len(rows)-1].Key, false, true
 		for _, row := range rows {
 			state, value := s.resolve(row, t, inferred)
-			s.merge(row.key, uint64(row.trailer.SeqNum()), state, value)
+			s.merge(row.Key, row.Sequence, state, value)
 		}
 	}
-	if (inHole || !indexed) && (!found || compare(last, t.largest) < 0) {
-		s.holes = append(s.holes, [2][]byte{last, t.largest})
+	if (inHole || !indexed) && (!found || compare(last, t.Largest) < 0) {
+		s.holes = append(s.holes, [2][]byte{last, t.Largest})
 	}
 	for _, f := range s.blobs { // or the cached blocks of all files would add up
-		*f = blobFile{name: f.name, blocks: f.blocks, virtual: f.virtual}
+		f.DropCache()
 	}
 }
 
+// blobsByReference has the blob files of a table, by pebblefmt.ValueHandle.Reference.
+type blobsByReference map[int]*pebblefmt.BlobReader
+
 // resolve returns the value of a row.
-func (s *salvager) resolve(row tableRow, t listedTable, inferred map[blob.ReferenceID]*blobFile) (rowState, []byte) {
+func (s *salvager) resolve(row pebblefmt.Row, t pebblefmt.Table, inferred blobsByReference) (rowState, []byte) {
 	var value []byte
-	state, kind := rowIntact, row.trailer.Kind()
-	switch h, ok := row.blobHandle(); {
-	case kind != pebble.InternalKeyKindSet && kind != pebble.InternalKeyKindSetWithDelete:
+	state := rowIntact
+	switch h := row.Handle; {
+	case row.Where == pebblefmt.Deleted:
 		return rowDeleted, nil
-	case !row.external:
-		return rowIntact, row.value
-	case ok && int(h.ReferenceID) < len(t.blobs):
-		id := t.blobs[h.ReferenceID]
-		number := cmp.Or(s.catalog.blobs[id], id)
-		value = s.blob(number, number == id).value(h)
-	case ok && inferred[h.ReferenceID] != nil:
-		state, value = rowValueInferred, inferred[h.ReferenceID].value(h)
+	case row.Where == pebblefmt.InRow:
+		return rowIntact, row.Value
+	case row.Where != pebblefmt.InBlob: // it is of a superseded version
+	case h.Reference < len(t.Blobs):
+		id := t.Blobs[h.Reference]
+		number := cmp.Or(s.catalog.Blobs[id], id)
+		value = s.blob(number, number == id).Value(h)
+	case inferred[h.Reference] != nil:
+		state, value = rowValueInferred, inferred[h.Reference].Value(h)
 	}
 	if value == nil {
 		return rowValueLost, nil
@@ -192,29 +205,33 @@ func (s *salvager) resolve(row tableRow, t listedTable, inferred map[blob.Refere
 	return state, value
 }
 
-func (s *salvager) blob(number uint64, original bool) *blobFile {
+func (s *salvager) blob(number uint64, isOriginal bool) *pebblefmt.BlobReader {
 	if s.blobs[number] == nil {
-		s.blobs[number] = openBlob(numberedFile(s.Source, number, blobSuffix), original)
+		open := func() (pebblefmt.File, func()) { return s.open(number, pebblefmt.BlobSuffix) }
+		r, err := pebblefmt.NewBlobReader(open, isOriginal)
+		s.blobs[number] = r
+		s.setErr(err)
 	}
 	return s.blobs[number]
 }
 
 // inferBlobs finds the blob files of a table, which only the MANIFEST records. A file fits if it has a value of the
 // right length for each handle. If several do, it must be the one that was created together with the table.
-func (s *salvager) inferBlobs(table uint64, file readable, blocks []sstblock.Handle) map[blob.ReferenceID]*blobFile {
-	handles := map[blob.ReferenceID][]blob.InlineHandle{}
+func (s *salvager) inferBlobs(table uint64, file pebblefmt.File, blocks []pebblefmt.Block) blobsByReference {
+	handles := map[int][]pebblefmt.ValueHandle{}
 	for _, block := range blocks {
-		rows, _ := readRows(file, block) // mergeTable records the hole
+		rows, _ := pebblefmt.ReadRows(file, block) // mergeTable records the hole
 		for _, row := range rows {
-			if h, ok := row.blobHandle(); ok {
-				handles[h.ReferenceID] = append(handles[h.ReferenceID], h)
+			if row.Where == pebblefmt.InBlob {
+				handles[row.Handle.Reference] = append(handles[row.Handle.Reference], row.Handle)
 			}
 		}
 	}
-	found, numbers := map[blob.ReferenceID]*blobFile{}, fileNumbers(s.Source, blobSuffix)
+	found, numbers := blobsByReference{}, fileNumbers(s.Source, pebblefmt.BlobSuffix)
 	for reference, all := range handles {
 		fits := func(n uint64) bool {
-			return !slices.ContainsFunc(all, func(h blob.InlineHandle) bool { return s.blob(n, false).value(h) == nil })
+			isMissing := func(h pebblefmt.ValueHandle) bool { return s.blob(n, false).Value(h) == nil }
+			return !slices.ContainsFunc(all, isMissing)
 		}
 		if len(handles) == 1 && fits(table+1) {
 			found[reference] = s.blobs[table+1]

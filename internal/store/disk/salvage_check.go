@@ -12,16 +12,22 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/base/bounded"
-	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // CheckFiles verifies the checksums of all files in use in the directory of a closed disk, and calls visit with each
-// file and its error, if any. It only reads.
+// file and its error, if any. It only reads. After ErrUnsupportedPebble, other files may be left out.
 func CheckFiles(dir string, visit func(name string, err error)) {
+	if err := linkedPebble().Salvage; err != nil {
+		visit(dir, err)
+		return
+	}
 	stores, _ := fs.Glob(os.DirFS(dir), storePrefix+"*")
 	name := filepath.Join(dir, currentFile)
 	b, err := bounded.ReadFile(name, bounded.NoteBytesMax)
-	hasTables := func(store string) bool { return len(fileNumbers(filepath.Join(dir, store), tableSuffix)) > 0 }
+	hasTables := func(store string) bool {
+		return len(fileNumbers(filepath.Join(dir, store), pebblefmt.TableSuffix)) > 0
+	}
 	if errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(stores, hasTables) {
 		return
 	}
@@ -57,24 +63,17 @@ func checkStoreFiles(dir string, visit func(name string, err error)) {
 	if err == nil {
 		err = errRead
 	}
-	original := slices.Clone(content)
-	c := readCatalog(content)
+	c, errCatalog := pebblefmt.ReadCatalog(content)
+	if errCatalog != nil { // or the files that it lists would count as verified
+		err = errCatalog
+	}
 	// A torn last record is normal after a crash, unless a single bit corrects it.
-	if err == nil && (scan.corrupt || scan.records == 0 || !slices.Equal(content, original)) {
-		err = fmt.Errorf("no valid record at offset %d", scan.end)
+	if err == nil && (scan.Corrupt || scan.Records == 0 || c.WasCorrected) {
+		err = fmt.Errorf("no valid record at offset %d", scan.End)
 	}
 	visit(manifest, err)
-	var names []string
-	for number := range c.tables {
-		if !c.obsolete[number] {
-			names = append(names, numberedFile(dir, number, tableSuffix))
-		}
-	}
-	for _, number := range c.blobs {
-		names = append(names, numberedFile(dir, number, blobSuffix))
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range c.Files() {
+		name = filepath.Join(dir, name)
 		f, err := os.Open(name)
 		if err != nil {
 			visit(name, fmt.Errorf("it is listed in %s: %w", filepath.Base(manifest), errors.Unwrap(err)))
@@ -82,7 +81,7 @@ func checkStoreFiles(dir string, visit func(name string, err error)) {
 		}
 		info, err := f.Stat()
 		if err == nil {
-			err = new(store).VerifyFile(checkpoint.File{Name: info.Name(), Size: info.Size()}, f)
+			err = decoder().Verify(info.Name(), pebblefmt.File{ReaderAt: f, Size: info.Size()})
 		}
 		f.Close()
 		visit(name, err)

@@ -7,20 +7,17 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/balsa-raft/balsa/internal/base/dirpin"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 const (
@@ -108,15 +105,15 @@ func (s *store) scrub(ctx context.Context, interval time.Duration, p *scrubProgr
 	}
 	defer s.saveProgress(p)
 	saved, pace := time.Now(), &scrubPace{rate: scrubRate(live, interval), total: &s.dataDir.scrubbed.bytes}
-	byNumber := func(a, b string) int { return cmp.Compare(numberOfTable(a), numberOfTable(b)) }
+	byNumber := func(a, b string) int { return cmp.Compare(pebblefmt.FileNumber(a), pebblefmt.FileNumber(b)) }
 	for _, name := range slices.SortedFunc(maps.Keys(live), byNumber) {
-		if numberOfTable(name) <= p.file {
+		if pebblefmt.FileNumber(name) <= p.file {
 			continue
 		}
 		if err := cmp.Or(s.ifLive(name, s.verifyStored(ctx, name, live[name], pace)), ctx.Err()); err != nil {
 			return err
 		}
-		if p.file = numberOfTable(name); time.Since(saved) >= scrubSaveInterval {
+		if p.file = pebblefmt.FileNumber(name); time.Since(saved) >= scrubSaveInterval {
 			s.saveProgress(p)
 			saved = time.Now()
 		}
@@ -134,11 +131,6 @@ func scrubRate(files map[string]int64, interval time.Duration) float64 {
 	return min(max(4*total/interval.Seconds(), scrubBytesPerSecondMin), scrubBytesPerSecondMax)
 }
 
-func numberOfTable(name string) uint64 {
-	n, _ := strconv.ParseUint(strings.TrimSuffix(name, path.Ext(name)), 10, 64)
-	return n
-}
-
 // saveProgress ignores errors: without the file, the next start scrubs early.
 func (s *store) saveProgress(p *scrubProgress) {
 	if s.acquire() == nil {
@@ -154,32 +146,7 @@ func (s *store) liveFiles() (map[string]int64, error) {
 		return nil, err
 	}
 	defer s.release()
-	return listedFiles(s.db)
-}
-
-func listedFiles(db *pebble.DB) (map[string]int64, error) {
-	for {
-		// Pebble frees a version that nothing refers to. An iterator refers to the current one.
-		version := db.DebugCurrentVersion()
-		it, err := db.NewIter(nil)
-		if err != nil {
-			return nil, err
-		}
-		if version != db.DebugCurrentVersion() {
-			it.Close()
-			continue
-		}
-		live := map[string]int64{}
-		for blob := range version.BlobFiles.All() {
-			live[blob.Physical.FileNum.String()+blobSuffix] = int64(blob.Physical.Size)
-		}
-		for i := range version.Levels {
-			for table := range version.Levels[i].All() {
-				live[table.TableBacking.DiskFileNum.String()+tableSuffix] = int64(table.TableBacking.Size)
-			}
-		}
-		return live, it.Close()
-	}
+	return pebblefmt.LiveFiles(s.db)
 }
 
 // ifLive drops an error about a file that a compaction has made obsolete meanwhile.
@@ -200,7 +167,7 @@ func (s *store) checkFiles() error {
 		return err
 	}
 	defer s.release()
-	live, err := listedFiles(s.db)
+	live, err := pebblefmt.LiveFiles(s.db)
 	if err != nil {
 		return err
 	}
@@ -218,8 +185,8 @@ func (s *store) checkFiles() error {
 	if s.Untouched() { // the other files are staged, and reading them here would keep them open
 		return nil
 	}
-	if err := cmp.Or(s.checkManifest(false), s.checkMarker("marker.manifest."),
-		s.checkMarker("marker.format-version.")); err != nil {
+	if err := cmp.Or(s.checkManifest(false), s.checkMarker(pebblefmt.ManifestMarkerPrefix),
+		s.checkMarker(pebblefmt.FormatMarkerPrefix)); err != nil {
 		return err
 	}
 	if s.isNamedAsCurrent() {
@@ -265,15 +232,15 @@ func (s *store) checkManifest(all bool) error {
 	}
 	var from int64
 	if !all && checked != nil && checked.name == end.name {
-		from = (checked.size - 1) / manifestBlockBytes * manifestBlockBytes
+		from = (checked.size - 1) / pebblefmt.ManifestBlockBytes * pebblefmt.ManifestBlockBytes
 	}
 	file, err := s.dataDir.openStored(end.name, all)
 	if err == nil {
 		defer file.Close()
-		var scan manifestScan
-		scan, err = scanManifest(io.NewSectionReader(file, from, end.size-from))
-		if err == nil && from+scan.end != end.size {
-			err = &corruptionError{end.name, fmt.Sprintf("it has no valid record at offset %d", from+scan.end)}
+		var scan pebblefmt.ManifestScan
+		scan, err = pebblefmt.ScanManifest(io.NewSectionReader(file, from, end.size-from))
+		if err == nil && from+scan.End != end.size {
+			err = &corruptionError{end.name, fmt.Sprintf("it has no valid record at offset %d", from+scan.End)}
 		}
 	}
 	if err != nil && s.manifestSynced.Load().name == end.name { // otherwise Pebble has replaced it meanwhile
@@ -311,32 +278,23 @@ func (s *store) verifyThrough(r *scrubReader, name string, size int64, direct bo
 	}
 	defer file.Close()
 	r.file = file
-	if err := s.VerifyFile(checkpoint.File{Name: name, Size: size}, r); err != nil && r.err == nil {
-		return &corruptionError{at, err.Error()}
-	}
-	return readError(at, r.err)
+	return readError(at, s.VerifyFile(checkpoint.File{Name: name, Size: size}, r))
 }
 
-// scrubReader limits the rate of reads. It records read errors, to distinguish them from corrupt content.
+// scrubReader limits the rate of reads.
 type scrubReader struct {
 	ctx  context.Context
 	file io.ReaderAt
-	pace *scrubPace
-	err  error
+	pace *scrubPace // nil: no limit
 }
 
 func (r *scrubReader) ReadAt(b []byte, offset int64) (int, error) {
-	if r.err == nil && r.pace != nil {
-		r.err = r.pace.wait(r.ctx, len(b))
+	if r.pace != nil {
+		if err := r.pace.wait(r.ctx, len(b)); err != nil {
+			return 0, err
+		}
 	}
-	if r.err != nil {
-		return 0, r.err
-	}
-	n, err := r.file.ReadAt(b, offset)
-	if n < len(b) {
-		r.err = err
-	}
-	return n, err
+	return r.file.ReadAt(b, offset)
 }
 
 // scrubPace is the rate limit of one scrub.

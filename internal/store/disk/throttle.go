@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/base/simdisk"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -90,11 +91,11 @@ func rampDown(x, low, high int64) int64 {
 // that flushes need.
 func (r *throttle) afterWrite(category vfs.DiskWriteCategory, bytes int) {
 	switch category {
-	case "pebble-memtable-flush":
+	case pebblefmt.FlushCategory:
 		if r.lead.Add(int64(bytes)) > 0 {
 			r.pause(&r.flushes, flushPause)
 		}
-	case "pebble-compaction", rewriteCategory:
+	case pebblefmt.CompactionCategory, pebblefmt.RewriteCategory:
 		r.pauseCompaction()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -20,9 +21,9 @@ func countReads(fs *memfs.FS) (tables, blobs *atomic.Int64) {
 	fs.SetHook(func(op memfs.Op, name string) error {
 		switch {
 		case op != memfs.OpReadAt:
-		case strings.HasSuffix(name, blobSuffix):
+		case strings.HasSuffix(name, pebblefmt.BlobSuffix):
 			blobs.Add(1)
-		case isTable(name):
+		case pebblefmt.IsTable(name):
 			tables.Add(1)
 		}
 		return nil

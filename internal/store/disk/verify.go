@@ -4,14 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 // openExisting opens Pebble on a store's files and verifies them, without reading data blocks.
@@ -24,8 +25,8 @@ func (s *store) openExisting(o *pebble.Options) error {
 	if err != nil {
 		return unreadable(dir, err)
 	}
-	if err := checkFileNumbers(dir, names); err != nil {
-		return err
+	if err := pebblefmt.CheckNumbers(names); err != nil {
+		return readError(dir, err)
 	}
 	s.dataDir.warmUp(dir, names)
 	name, scan, err := readManifest(o.FS, dir)
@@ -34,59 +35,49 @@ func (s *store) openExisting(o *pebble.Options) error {
 	}
 	// A MANIFEST is fsynced with a snapshot of the files, and with the change after that, before a marker names it.
 	// Only that change has the sequence number. Without it Pebble would show some keys of the tables and hide others.
-	incomplete := &corruptionError{name, fmt.Sprintf("it has no valid record at offset %d", scan.end)}
+	incomplete := &corruptionError{name, fmt.Sprintf("it has no valid record at offset %d", scan.End)}
 	//mutant:false 1 disk-corrupt-manifest-accepted
-	if scan.corrupt || scan.records == 0 {
+	if scan.Corrupt || scan.Records == 0 {
 		return incomplete
 	}
 	s.diagnosis = name + " is intact"
-	if scan.torn {
-		s.diagnosis = fmt.Sprintf("%s is torn or corrupt at offset %d", name, scan.end)
+	if scan.Torn {
+		s.diagnosis = fmt.Sprintf("%s is torn or corrupt at offset %d", name, scan.End)
 	}
-	s.db, err = s.openDB(dir, o)
+	err = s.openDB(dir, o)
 	if s.opened.Store(true); err != nil {
 		return unreadable(dir, fmt.Errorf("%w (its files are listed in %s)", firstLine{err}, name))
 	}
 	live, err := s.verifyFiles(o.FS, dir, name)
-	if err == nil && scan.records == 1 && len(live) > 0 {
+	if err == nil && scan.Records == 1 && len(live) > 0 {
 		err = incomplete
 	}
 	if err != nil {
 		return err
 	}
-	orphans := len(slices.DeleteFunc(names, func(n string) bool { return !isTable(n) || live[n] }))
+	orphans := len(slices.DeleteFunc(names, func(n string) bool {
+		_, isLive := live[n]
+		return !pebblefmt.IsTable(n) || isLive
+	}))
 	if orphans > 0 {
 		s.diagnosis = strings.Replace(s.diagnosis, " is intact", " may be truncated", 1) +
 			fmt.Sprintf(", and does not list %d of the %d table files", orphans, orphans+len(live))
 	}
-	if scan.torn {
+	if scan.Torn {
 		s.logger.Warn("store: ignoring the last record of the MANIFEST; this is normal only after a crash",
-			"file", name, "offset", scan.end, "unlisted-files", orphans)
-	}
-	return nil
-}
-
-// checkFileNumbers rejects a table and a blob file with the same number, which only a mix of two stores has. Pebble
-// would know just one of them, and panic when it needs the other.
-func checkFileNumbers(dir string, names []string) error {
-	names = slices.Sorted(slices.Values(names))
-	for _, name := range names {
-		number, isBlob := strings.CutSuffix(name, blobSuffix)
-		if _, hasTable := slices.BinarySearch(names, number+tableSuffix); isBlob && hasTable {
-			return &corruptionError{dir, fmt.Sprintf("%s and %s are from different stores", name, number+tableSuffix)}
-		}
+			"file", name, "offset", scan.End, "unlisted-files", orphans)
 	}
 	return nil
 }
 
 // readManifest scans the MANIFEST in use, and returns its name.
-func readManifest(files pebblevfs.FS, dir string) (name string, scan manifestScan, err error) {
-	name, err = atomicfs.ReadMarker(files, dir, "manifest")
+func readManifest(files pebblevfs.FS, dir string) (name string, scan pebblefmt.ManifestScan, err error) {
+	name, err = pebblefmt.CurrentManifest(files, dir)
 	if err != nil {
 		return "", scan, unreadable(dir, err)
 	}
 	if name == "" {
-		return "", scan, &corruptionError{dir, "the file marker.manifest.* is missing"}
+		return "", scan, &corruptionError{dir, "the file " + pebblefmt.ManifestMarkerPrefix + "* is missing"}
 	}
 	name = fspath.Join(dir, name)
 	f, err := files.Open(name)
@@ -98,42 +89,40 @@ func readManifest(files pebblevfs.FS, dir string) (name string, scan manifestSca
 	if err := f.Sync(); err != nil {
 		return "", scan, err
 	}
-	scan, err = scanManifest(f)
+	scan, err = pebblefmt.ScanManifest(f)
 	return name, scan, readError(name, err)
 }
 
-// verifyFiles checks the files that the MANIFEST lists, and returns their names. Pebble has checked only the sizes of
+// verifyFiles checks the files that the MANIFEST lists, and returns their sizes. Pebble has checked only the sizes of
 // the tables. It would find the rest in the background, after the start has deleted files.
-func (s *store) verifyFiles(files pebblevfs.FS, dir, manifest string) (live map[string]bool, err error) {
-	live = map[string]bool{}
-	for blob := range s.db.DebugCurrentVersion().BlobFiles.All() {
-		name := blob.Physical.FileNum.String() + blobSuffix
-		live[name] = true
-		name = fspath.Join(dir, name)
-		switch info, err := files.Stat(name); {
+func (s *store) verifyFiles(files pebblevfs.FS, dir, manifest string) (live map[string]int64, err error) {
+	if live, err = pebblefmt.LiveFiles(s.db); err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(live)) {
+		if !strings.HasSuffix(name, pebblefmt.BlobSuffix) {
+			continue
+		}
+		at := fspath.Join(dir, name)
+		switch info, err := files.Stat(at); {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil, &corruptionError{name, "it is missing, but listed in " + manifest}
+			return nil, &corruptionError{at, "it is missing, but listed in " + manifest}
 		case err != nil:
-			return nil, readError(name, err)
-		case uint64(info.Size()) != blob.Physical.Size:
-			return nil, &corruptionError{name,
-				fmt.Sprintf("it has %d bytes instead of %d", info.Size(), blob.Physical.Size)}
+			return nil, readError(at, err)
+		case info.Size() != live[name]:
+			return nil, &corruptionError{at, fmt.Sprintf("it has %d bytes instead of %d", info.Size(), live[name])}
 		}
 	}
-	levels, err := s.db.SSTables(pebble.WithProperties()) // reads the footer of each
-	if err != nil {
+	if _, err := s.db.SSTables(pebble.WithProperties()); err != nil { // reads the footer of each
 		return nil, corruptTable(dir, err)
-	}
-	for _, table := range slices.Concat(levels...) {
-		live[table.BackingSSTNum.String()+tableSuffix] = true
 	}
 	return live, nil
 }
 
 // corruptTable adds the file's path to Pebble's error about a table, which has only its number.
 func corruptTable(dir string, err error) error {
-	if number, ok := tableOf(err); ok {
-		dir = fspath.Join(dir, fmt.Sprintf("%06d%s", number, tableSuffix))
+	if name, ok := pebblefmt.TableOf(err); ok {
+		dir = fspath.Join(dir, name)
 	}
 	return unreadable(dir, err)
 }

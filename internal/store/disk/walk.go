@@ -1,12 +1,9 @@
 package disk
 
 import (
-	"context"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable/blob"
-
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/keyorder"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -41,13 +38,7 @@ func (r *reader) Locate() (keyorder.Handle, error) {
 	if !r.openUncached(v) {
 		return keyorder.Handle{}, r.value(r.it)
 	}
-	return handleOf(v), nil
-}
-
-// handleOf returns the location of a value in a blob file.
-func handleOf(v pebble.LazyValue) keyorder.Handle {
-	h := blob.DecodeHandleSuffix(v.ValueOrHandle)
-	return keyorder.Handle{File: uint64(v.Fetcher.BlobFileID), Block: uint32(h.BlockID), Index: uint32(h.ValueID)}
+	return pebblefmt.HandleOf(v), nil
 }
 
 // Fetch implements kv.DiskReader.
@@ -75,14 +66,9 @@ func (u *uncachedValues) fetch(h keyorder.Handle, length int) ([]byte, error) {
 }
 
 func (u *uncachedValues) fetchIntoBuffers(h keyorder.Handle, length int) ([]byte, error) {
-	at := blob.Handle{BlockID: blob.BlockID(h.Block), ValueID: blob.BlockValueID(h.Index)}
-	setFileID(&at.BlobFileID, h.File)
-	value, _, err := u.fetcher.Fetch(context.Background(), at.BlobFileID, at.BlockID, at.ValueID)
+	value, err := u.fetcher.Fetch(h)
 	if err == nil && len(value) != length {
 		return nil, &corruptionError{wholeStore, fmt.Sprintf("value %+v has %d bytes, not %d", h, len(value), length)}
 	}
 	return value, wrap(err)
 }
-
-// setFileID is generic because Pebble does not export the type.
-func setFileID[ID ~uint64](id *ID, file uint64) { *id = ID(file) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/parallel"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 )
 
 const (
@@ -31,7 +32,7 @@ func (f *dataDir) warmUp(dir string, names []string) {
 
 func warmUpFile(name string, tail []byte) {
 	info, err := os.Stat(name)
-	if err != nil || !info.Mode().IsRegular() || !strings.HasSuffix(name, tableSuffix) {
+	if err != nil || !info.Mode().IsRegular() || !strings.HasSuffix(name, pebblefmt.TableSuffix) {
 		return
 	}
 	if file, err := os.Open(name); err == nil {

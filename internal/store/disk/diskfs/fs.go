@@ -59,7 +59,7 @@ func (f filesystem) OpenReadWrite(
 }
 
 func (f filesystem) OpenDir(name string) (pebble.File, error) {
-	return dirHandle{name: name, files: f.FS}, nil
+	return dirHandle{Unusable(name), f.FS}, nil
 }
 
 // RemoveAll removes the contents of a directory, and the directory itself if possible.
@@ -167,15 +167,33 @@ func (f *file) Fd() uintptr                       { return pebble.InvalidFd }
 
 // dirHandle is a directory that Pebble opens to sync its entries.
 type dirHandle struct {
-	pebble.File // nil: Pebble calls nothing else
-	name        string
-	files       vfs.FS
+	Unusable
+	files vfs.FS
 }
 
-func (d dirHandle) Sync() error     { return d.files.SyncDir(d.name) }
-func (d dirHandle) SyncData() error { return d.files.SyncDir(d.name) }
-func (dirHandle) Close() error      { return nil }
-func (dirHandle) Fd() uintptr       { return pebble.InvalidFd }
+func (d dirHandle) Sync() error     { return d.files.SyncDir(string(d.Unusable)) }
+func (d dirHandle) SyncData() error { return d.Sync() }
+
+// Unusable is a file of that name on which all operations but Close fail. It stands where a nil file would panic if a
+// version of Pebble called one more method.
+type Unusable string
+
+func (u Unusable) fail(op string) error {
+	return &fs.PathError{Op: op, Path: string(u), Err: errors.ErrUnsupported}
+}
+
+func (u Unusable) Read([]byte) (int, error)           { return 0, u.fail("read") }
+func (u Unusable) ReadAt([]byte, int64) (int, error)  { return 0, u.fail("read") }
+func (u Unusable) Write([]byte) (int, error)          { return 0, u.fail("write") }
+func (u Unusable) WriteAt([]byte, int64) (int, error) { return 0, u.fail("write") }
+func (u Unusable) Preallocate(int64, int64) error     { return u.fail("preallocate") }
+func (u Unusable) Prefetch(int64, int64) error        { return u.fail("prefetch") }
+func (u Unusable) Stat() (pebble.FileInfo, error)     { return nil, u.fail("stat") }
+func (u Unusable) Sync() error                        { return u.fail("sync") }
+func (u Unusable) SyncData() error                    { return u.fail("sync") }
+func (u Unusable) SyncTo(int64) (full bool, _ error)  { return false, u.fail("sync") }
+func (Unusable) Close() error                         { return nil }
+func (Unusable) Fd() uintptr                          { return pebble.InvalidFd }
 
 type info struct {
 	name string

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/record"
 	pebble "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -86,7 +87,7 @@ func TestTimesAreFixed(t *testing.T) {
 	f, err = files.Open("MANIFEST-000001")
 	ok(t, err)
 	r := record.NewReader(f, 0)
-	want := append(binary.AppendUvarint(text, fixedTime), "end"...)
+	want := append(binary.AppendUvarint(text, pebblefmt.FixedTime), "end"...)
 	for i := range 5 {
 		next, err := r.Next()
 		ok(t, err)

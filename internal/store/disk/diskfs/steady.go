@@ -1,13 +1,11 @@
 package diskfs
 
 import (
-	"encoding/binary"
-	"hash/crc32"
-	"strings"
 	"time"
 
 	pebble "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -23,7 +21,7 @@ func (f steady) Create(name string, category pebble.DiskWriteCategory) (pebble.F
 	if err != nil {
 		return nil, err
 	}
-	return &steadyFile{File: created, isManifest: strings.HasPrefix(f.PathBase(name), "MANIFEST-")}, nil
+	return &steadyFile{File: created, isManifest: pebblefmt.IsManifest(name)}, nil
 }
 
 // steadyFile buffers writes until Sync or Close.
@@ -36,7 +34,7 @@ type steadyFile struct {
 func (f *steadyFile) Write(b []byte) (int, error) {
 	start := len(f.buffered)
 	if f.buffered = append(f.buffered, b...); f.isManifest {
-		fixTimes(f.buffered[start:])
+		pebblefmt.FixTimes(f.buffered[start:], processStart, time.Now())
 	}
 	return len(b), nil
 }
@@ -67,33 +65,5 @@ func (f *steadyFile) Close() error {
 	return err
 }
 
-const (
-	chunkHeadBytes = 7             // 4 checksum, 2 length, 1 kind
-	fixedTime      = 1_000_000_000 // Unix seconds; its varint is as long as that of the current time
-)
-
 // processStart is a lower bound on all timestamps that this process writes.
-var processStart = time.Now().Unix()
-
-// fixTimes replaces the timestamps in MANIFEST chunks. They are varints of 5 bytes, and other data is very unlikely to
-// decode to a time since the process started.
-func fixTimes(b []byte) {
-	now := time.Now().Unix()
-	for len(b) > chunkHeadBytes {
-		end := chunkHeadBytes + int(binary.LittleEndian.Uint16(b[4:]))
-		if b[6] == 0 || end > len(b) {
-			return // the rest of the block is padding
-		}
-		chunk := b[chunkHeadBytes:end]
-		for i := range chunk {
-			if x, n := binary.Uvarint(chunk[i:]); n == 5 && int64(x) >= processStart && int64(x) <= now {
-				binary.PutUvarint(chunk[i:], fixedTime)
-			}
-		}
-		sum := crc32.Checksum(b[6:end], castagnoli)
-		binary.LittleEndian.PutUint32(b, (sum>>15|sum<<17)+0xa282ead8)
-		b = b[end:]
-	}
-}
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var processStart = time.Now()

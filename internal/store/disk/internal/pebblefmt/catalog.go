@@ -1,39 +1,58 @@
-package disk
+package pebblefmt
 
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"math/bits"
+	"slices"
 )
 
-// catalog is the set of files that the readable records of a MANIFEST list. Pebble exports no decoder, and its own
+// Catalog is the set of files that the readable records of a MANIFEST list. Pebble exports no decoder, and its own
 // stops at the first invalid record.
-type catalog struct {
-	tables   map[uint64]listedTable
-	obsolete map[uint64]bool   // tables that were deleted
-	blobs    map[uint64]uint64 // file numbers by ID; they differ once a file was rewritten
-	gaps     bool              // a record before the last one is unreadable
+type Catalog struct {
+	Tables   map[uint64]Table  // all that were ever added, by number
+	Obsolete map[uint64]bool   // for each table that a record names, whether it was deleted
+	Blobs    map[uint64]uint64 // file numbers by ID; they differ once a file was rewritten
+
+	HasGaps      bool // a record before the last one is unreadable
+	WasCorrected bool // a flipped bit was corrected
 }
 
-type listedTable struct {
-	smallest, largest []byte
-	blobs             []uint64 // blob file IDs, indexed by the reference ID in the table's value handles
+// Table is what a MANIFEST has about a table.
+type Table struct {
+	Smallest, Largest []byte
+	Blobs             []uint64 // blob file IDs, indexed by ValueHandle.Reference
 }
 
-func readCatalog(manifest []byte) catalog {
-	c := catalog{tables: map[uint64]listedTable{}, obsolete: map[uint64]bool{}, blobs: map[uint64]uint64{}}
+func newCatalog() Catalog {
+	return Catalog{Tables: map[uint64]Table{}, Obsolete: map[uint64]bool{}, Blobs: map[uint64]uint64{}}
+}
+
+// ReadCatalog decodes a MANIFEST. It corrects single flipped bits in place, and skips other corruption.
+//
+// Its only error is ErrUnsupported, for an intact record that it cannot decode. After corruption such a record only
+// counts as a gap, because it may be a part of a key that looks like a chunk.
+func ReadCatalog(manifest []byte) (Catalog, error) {
+	c := newCatalog()
 	var record []byte
 	skipped := false
 	for len(manifest) > 0 {
-		b := manifest[:min(len(manifest), manifestBlockBytes)]
+		b := manifest[:min(len(manifest), ManifestBlockBytes)]
 		for manifest = manifest[len(b):]; len(b) >= chunkHeaderBytes; {
-			if !validChunk(b, chunkBytes(b)) && (skipped || !correctChunk(b)) {
-				b, record, skipped = b[1:], nil, true
-				continue
+			if !validChunk(b, chunkBytes(b)) {
+				if skipped || !correctChunk(b) {
+					b, record, skipped = b[1:], nil, true
+					continue
+				}
+				c.WasCorrected = true
 			}
 			kind, payload := b[6], b[chunkHeaderBytes:chunkBytes(b)]
-			b, c.gaps, skipped = b[chunkBytes(b):], c.gaps || skipped, false
+			b, c.HasGaps, skipped = b[chunkBytes(b):], c.HasGaps || skipped, false
+			if (kind < chunkFull || kind > chunkLast) && !c.HasGaps {
+				return Catalog{}, errChunkType(kind)
+			}
 			if kind == chunkFull || kind == chunkFirst {
 				record = []byte{}
 			}
@@ -41,11 +60,28 @@ func readCatalog(manifest []byte) catalog {
 				continue
 			}
 			if record = append(record, payload...); kind == chunkFull || kind == chunkLast {
-				c.gaps, record = !c.apply(record) || c.gaps, nil
+				if !c.apply(record) && !c.HasGaps {
+					return Catalog{}, Unsupported("MANIFEST records", errors.New("one has an unknown tag or field"))
+				}
+				record = nil
 			}
 		}
 	}
-	return c
+	return c, nil
+}
+
+// Files returns the names of the tables and blob files in use, sorted.
+func (c *Catalog) Files() (names []string) {
+	for number := range c.Tables {
+		if !c.Obsolete[number] {
+			names = append(names, FileName(number, TableSuffix))
+		}
+	}
+	for _, number := range c.Blobs {
+		names = append(names, FileName(number, BlobSuffix))
+	}
+	slices.Sort(names)
+	return names
 }
 
 // correctChunk undoes a single flipped bit in the chunk at the start of b, and reports whether there was one.
@@ -85,7 +121,8 @@ const (
 	fieldEnd, fieldCompact, fieldCreated, fieldBlobs              = 1, 2, 6, 69
 )
 
-func (c *catalog) apply(record []byte) bool {
+// apply applies a record, which is a sequence of tags with their fields. It reports whether it has decoded all of it.
+func (c *Catalog) apply(record []byte) bool {
 	for r := (editReader{record, true}); r.ok; {
 		if len(r.rest) == 0 {
 			return true
@@ -97,18 +134,18 @@ func (c *catalog) apply(record []byte) bool {
 			r.skip(1)
 		case tagDeleteTable:
 			r.skip(1) // level
-			c.obsolete[r.number()] = true
+			c.Obsolete[r.number()] = true
 		case tagTable, tagTableWithFields:
 			if number, t := r.table(tag == tagTableWithFields); r.ok {
-				c.tables[number], c.obsolete[number] = t, false // a move to another level deletes and adds it
+				c.Tables[number], c.Obsolete[number] = t, false // a move to another level deletes and adds it
 			}
 		case tagBlob:
 			id := r.number()
-			c.blobs[id] = r.number()
+			c.Blobs[id] = r.number()
 			r.skip(3) // sizes and time
 		case tagDeleteBlob:
-			if id, number := r.number(), r.number(); c.blobs[id] == number {
-				delete(c.blobs, id)
+			if id, number := r.number(), r.number(); c.Blobs[id] == number {
+				delete(c.Blobs, id)
 			}
 		default:
 			return false
@@ -117,13 +154,18 @@ func (c *catalog) apply(record []byte) bool {
 	return false
 }
 
+// editReader consumes a record. After the first error, ok stays false.
 type editReader struct {
 	rest []byte
 	ok   bool
 }
 
-func (r *editReader) number() (n uint64) {
-	r.ok = r.ok && uvarint(&r.rest, &n)
+func (r *editReader) number() uint64 {
+	n, size := binary.Uvarint(r.rest)
+	if r.ok = r.ok && size > 0; !r.ok {
+		return 0
+	}
+	r.rest = r.rest[size:]
 	return n
 }
 
@@ -147,11 +189,11 @@ func (r *editReader) key() []byte {
 	return bytes.Clone(b[:max(0, len(b)-8)])
 }
 
-func (r *editReader) table(fields bool) (number uint64, t listedTable) {
+func (r *editReader) table(fields bool) (number uint64, t Table) {
 	r.skip(1) // level
 	number = r.number()
 	r.skip(1) // size
-	t.smallest, t.largest = r.key(), r.key()
+	t.Smallest, t.Largest = r.key(), r.key()
 	r.skip(2) // sequence numbers
 	for fields && r.ok {
 		switch r.number() {
@@ -162,7 +204,7 @@ func (r *editReader) table(fields bool) (number uint64, t listedTable) {
 		case fieldBlobs:
 			r.skip(1) // depth
 			for n := r.number(); n > 0 && r.ok; n-- {
-				t.blobs = append(t.blobs, r.number())
+				t.Blobs = append(t.Blobs, r.number())
 				r.skip(1) // size
 			}
 		default:

@@ -1,4 +1,4 @@
-package disk
+package pebblefmt
 
 import "github.com/cockroachdb/pebble/v2"
 

@@ -1,4 +1,4 @@
-package disk
+package pebblefmt
 
 import (
 	"bytes"
@@ -26,7 +26,8 @@ func FuzzCatalog(f *testing.F) {
 	f.Add(sampleChunk())
 	f.Add([]byte{tagTableWithFields, 0, 1, 1, 0, 0, 1, 1, fieldBlobs, 1, 1, 7, 1, fieldEnd})
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		c := readCatalog(bytes.Clone(b))
+		_, _ = ReadCatalog(bytes.Clone(b))
+		c := newCatalog()
 		c.apply(b) // as if its checksum were valid
 	})
 }
