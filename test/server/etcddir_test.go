@@ -20,7 +20,7 @@ func TestEveryOpenRejectsEtcdsDirectory(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(c.Dir, "member", "snap"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	_, errNode := node.Open(t.Context(), c.BootstrapConfig(id), storemachine.New(teststore.NewDurable(t)))
+	_, errNode := node.Open(t.Context(), c.BootstrapConfig(id), storemachine.New(teststore.New(t)))
 	_, errHost := node.OpenHost(t.Context(), c.BootstrapConfig(id))
 	for i, err := range []error{errNode, errHost} {
 		if err == nil || !strings.Contains(err.Error(), "has etcd's data") {

@@ -9,11 +9,14 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // recordDataDirs records this release's data directories for TestReleasedDataDirs: every kind of data that servers
@@ -116,7 +119,7 @@ func (c *stored) snapshot() {
 			Dir: filepath.Join(c.dir, m.Name), ID: members[i].ID, ClusterID: c.clusterID(), Members: members,
 			Addresses:        addresses,
 			SnapshotLogBytes: 1, LogTailBytes: 1, Logger: slog.New(slog.DiscardHandler),
-		}, kv.New())
+		}, teststore.Volatile(memdisk.NewStore()))
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -20,7 +21,7 @@ import (
 // smallStore returns a store with a history, a compaction and a lease.
 func smallStore(t *testing.T) *kv.Store {
 	t.Helper()
-	s := kv.New()
+	s := memdisk.NewStore()
 	commands := []kv.Command{{LeaseGrant: &kv.LeaseGrantRequest{ID: 7, TTL: 60}}}
 	for i := range 300 {
 		key := fmt.Append(nil, "key", i%40)
@@ -63,11 +64,7 @@ func TestBackupOnDisk(t *testing.T) {
 	}
 	closeStore := func(s *kv.Store) {
 		t.Helper()
-		on, ok := s.OnDisk()
-		if !ok {
-			t.Fatal("the store is in memory")
-		}
-		if err := on.Close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
 	}
@@ -135,8 +132,8 @@ func TestEtcdDataDirOnDisk(t *testing.T) {
 		if err != nil || restored.Hash != want.Hash {
 			t.Errorf("%s: restored is %+v, %v; want %+v", version, restored, err, want)
 		}
-		if on, ok := store.OnDisk(); !ok || on.Close() != nil {
-			t.Errorf("%s: the store is in memory, or cannot be closed", version)
+		if err := store.Close(); err != nil {
+			t.Errorf("%s: %v", version, err)
 		}
 	}
 }

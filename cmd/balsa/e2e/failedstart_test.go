@@ -28,8 +28,10 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/settings"
@@ -57,7 +59,7 @@ func stoppedValue(i int) []byte { return fmt.Appendf(nil, "%0200d", i) }
 
 // snapshotting is a store that can take full snapshots, as earlier releases did for a store without leases or users.
 type snapshotting struct {
-	kv.DurableStore
+	*kv.Store
 	isFull bool
 }
 
@@ -381,7 +383,8 @@ func TestDirectoryOfAHost(t *testing.T) {
 		Dir: s.dir, ID: 1, Members: self, Logger: slog.New(slog.DiscardHandler),
 	})
 	noError(t, err)
-	n, err := balsa.StartGroup(t.Context(), h, balsa.GroupConfig{ID: 42, Members: self}, kv.New())
+	n, err := balsa.StartGroup(t.Context(), h, balsa.GroupConfig{ID: 42, Members: self},
+		teststore.Volatile(memdisk.NewStore()))
 	noError(t, err)
 	_, err = n.Read(t.Context(), balsa.Linearizable)
 	noError(t, errors.Join(err, h.Close()))

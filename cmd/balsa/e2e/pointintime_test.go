@@ -15,8 +15,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
-	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 )
 
 // backupCommand runs "balsa backup", and expects an exit code and a text in its output.
@@ -106,9 +107,9 @@ func TestBackupCommands(t *testing.T) {
 	}
 
 	for bump, want := range map[string]bool{"0": false, "1000": true} {
-		dir, store := t.TempDir(), kv.New()
+		dir, store := t.TempDir(), memdisk.NewStore()
 		backupCommand(t, cli.ExitOK, "", "restore", url, "--data-dir", dir, "--revision", "2", "--bump-revision", bump)
-		_, err := balsa.LoadDataDir(balsa.Config{Dir: dir}, store)
+		_, err := balsa.LoadDataDir(balsa.Config{Dir: dir}, teststore.Volatile(store))
 		noError(t, err)
 		id := store.LeasesAfter(0, 1)[0].ID
 		if isEnding := store.IsEnding(id); isEnding != want {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -18,7 +19,7 @@ import (
 func TestRestoreInPlace(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	s, want := kv.New(), map[string]string{}
+	s, want := memdisk.NewStore(), map[string]string{}
 	noError(t, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		for i := range 600 {
 			key := fmt.Sprintf("%03d", i*7%600)

@@ -8,8 +8,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
-	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 )
 
 // TestRestoreGivesNoAccessBack: an earlier point with an open server or a deleted user needs the operator's choice.
@@ -44,7 +45,7 @@ func TestRestoreGivesNoAccessBack(t *testing.T) {
 		{"--revision 3 --without-users", "needs no login", "open"},
 		{"--revision 4", "", "login root"},
 	} {
-		dir, store := filepath.Join(t.TempDir(), "new"), kv.New()
+		dir, store := filepath.Join(t.TempDir(), "new"), memdisk.NewStore()
 		args := append([]string{"restore", url, "--data-dir", dir}, strings.Fields(want.flags)...)
 		if want.users == "" {
 			backupCommand(t, cli.ExitInput, want.says, args...)
@@ -54,7 +55,7 @@ func TestRestoreGivesNoAccessBack(t *testing.T) {
 			continue
 		}
 		backupCommand(t, cli.ExitOK, want.says, args...)
-		_, err := balsa.LoadDataDir(balsa.Config{Dir: dir}, store)
+		_, err := balsa.LoadDataDir(balsa.Config{Dir: dir}, teststore.Volatile(store))
 		noError(t, err)
 		got := map[bool]string{true: "login", false: "open"}[store.Auth().Enabled()]
 		for _, u := range store.Auth().Users() {

@@ -11,8 +11,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive/fakestore"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/fakes3"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -40,7 +41,7 @@ func TestCloseEndsConnections(t *testing.T) {
 		n, err := node.Open(t.Context(), node.Config{
 			ID: 1, Members: []node.Member{{ID: 1, Address: "127.0.0.1:2380"}}, Archive: a,
 			Dir: "data", FS: memfs.New(), Network: network, Logger: slog.New(slog.DiscardHandler),
-		}, node.NewStateMachine(kv.New()))
+		}, node.NewStateMachine(teststore.Volatile(memdisk.NewStore())))
 		if err != nil {
 			t.Fatal(err)
 		}

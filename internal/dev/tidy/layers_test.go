@@ -93,7 +93,7 @@ var aboveServer = []layer{
 	{trees: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"etcdtest"}, modules: []string{"testing"}, tests: serverModules},
 	{trees: []string{"cmd"}, modules: commandModules},
-	{trees: testSupport, modules: append([]string{"testing"}, commandModules...)},
+	{trees: testSupport, modules: append([]string{"testing", btree}, commandModules...)},
 	// The examples prove that the public packages are enough to build on.
 	{trees: []string{"examples", "internal/dev/released/member"}, only: []string{root, "admin"},
 		modules: []string{bbolt}},

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/server/etcddata/boltpages"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -129,7 +130,7 @@ func FuzzDamagedPages(f *testing.F) {
 		defer opened.Close()
 		opened.Count()
 		opened.storedMembers()
-		opened.Load(t.Context(), kv.NewLoader(opened.Compacted), func(_, _ int64) {})
+		opened.Load(t.Context(), kv.NewLoader(memdisk.New(), 1<<20, opened.Compacted), func(_, _ int64) {})
 		if _, err := opened.Hash(); err != nil {
 			t.Error(err)
 		}

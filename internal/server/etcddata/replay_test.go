@@ -3,10 +3,11 @@ package etcddata
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/store/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 )
 
 func putOf(key string) *pb.InternalRaftRequest {
@@ -28,7 +29,7 @@ func replayed(t *testing.T, all ...*pb.InternalRaftRequest) (int64, error) {
 		}
 		entries = append(entries, Entry{Index: uint64(i + 1), Data: b})
 	}
-	r := Replay{store: kv.New(), alarms: alarms{}}
+	r := Replay{store: memdisk.NewStore(), alarms: alarms{}}
 	err := r.Apply(entries)
 	revision, _ := r.store.Revision()
 	return revision, err
@@ -69,7 +70,7 @@ func TestReplayOfOtherVersions(t *testing.T) {
 	for _, field := range []protowire.Number{3, 4, 6} { // which are a range, a put and a transaction today
 		old = protowire.AppendBytes(protowire.AppendTag(old, field, protowire.BytesType), nil)
 	}
-	r := Replay{store: kv.New()}
+	r := Replay{store: memdisk.NewStore()}
 	if err := r.Apply([]Entry{{Index: 1, Data: old}, {Index: 2},
 		{Index: 3, Kind: 1, Data: []byte("members")}}); err != nil {
 		t.Error(err)

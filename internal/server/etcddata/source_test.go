@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 )
 
 var (
@@ -23,7 +23,7 @@ func TestSource(t *testing.T) {
 	if got := goldenSource.encode(); !bytes.Equal(got, goldenSourceBytes) {
 		t.Errorf("the format has changed: %v", got)
 	}
-	history := kv.New().Revisions()
+	history := memdisk.NewStore().Revisions()
 	defer history.Close()
 	stream, err := NewStream(t.Context(), "3.6.0", history, goldenSource)
 	if err != nil {

@@ -4,13 +4,13 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/metrics"
 	"github.com/balsa-raft/balsa/internal/server/settings"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 type lagging struct{ nodetest.Lagging }
@@ -19,7 +19,7 @@ func (*lagging) CheckCaughtUp() error { return nil }
 
 // member returns a member that runs on l.
 func (l *lagging) member() *member.Member {
-	l.Store = kv.New()
+	l.Store = memdisk.NewStore()
 	return member.New(member.Config{Setup: part.Setup{
 		Settings: &settings.Settings{
 			Name: "one", MaxLearners: 1, MaxTxnOps: 128, MemoryBytes: 1 << 30, Timeout: testTimeout,

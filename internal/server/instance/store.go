@@ -28,7 +28,7 @@ func (r *run) openStore() (diagnosedStore, error) {
 // describe returns the state machine with the features that only a running member needs.
 func (r *run) describe(st diagnosedStore) storemachine.Machine {
 	m := storemachine.New(st)
-	m.Features.Diagnosis, m.Features.Checkpoints = st.disk.Diagnosis, storeFiles{st.disk, st.DurableStore}
+	m.Features.Diagnosis, m.Features.Checkpoints = st.disk.Diagnosis, storeFiles{st.disk, st.Store}
 	m.IsClientWrite, m.ConcurrentSnapshots = isClientWrite, true
 	// Without the levels, the node could promote a learner that cannot read the log.
 	m.Features.FeatureLevels = func() (known, inUse uint32) { return kv.LevelMax, uint32(st.Level()) }
@@ -40,14 +40,14 @@ func (r *run) describe(st diagnosedStore) storemachine.Machine {
 
 // diagnosedStore is a store that can report which file caused it to fall behind the log.
 type diagnosedStore struct {
-	kv.DurableStore
+	*kv.Store
 	disk kv.Disk
 }
 
 // storeFiles is the checkpoint.Store of a store.
 type storeFiles struct {
 	checkpoint.Store
-	durable kv.DurableStore
+	durable *kv.Store
 }
 
 // Checkpoint implements checkpoint.Store. Without Applied, the files would lack the commands that the store has not

@@ -13,6 +13,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
@@ -65,7 +67,7 @@ func abort(d *Dir, p *recovery.Plan) error {
 func openMember(t *testing.T, d *Dir, store *kv.Store) (*balsa.Node[kv.Command, kv.Response], error) {
 	return balsa.Open(t.Context(), balsa.Config{
 		Dir: d.path, FS: writable, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
-	}, store)
+	}, teststore.Volatile(store))
 }
 
 // withCrashes calls run with a crash before each rename in turn, and afterCrash after each of them.
@@ -142,7 +144,7 @@ func TestAbortAfterStart(t *testing.T) {
 			want, p := filesOf(d.path), planFor(d, "2")
 			test.assign(p)
 			must(d.Apply(t.Context(), p, ApplyOptions{}))
-			check(must(openMember(t, d, kv.New())).Close())
+			check(must(openMember(t, d, memdisk.NewStore())).Close())
 			if test.want != nil {
 				want = filesOf(d.path)
 			}
@@ -206,7 +208,7 @@ func TestLeasesEndAfterALoss(t *testing.T) {
 		p := planFor(d, "2")
 		p.Reports[0].Corrupt, p.Reports[0].Stopped, p.KeepLeases = false, c.isReverted, c.keepsLeases
 		must(d.Apply(t.Context(), p, ApplyOptions{}))
-		store := kv.New()
+		store := memdisk.NewStore()
 		node := must(openMember(t, d, store))
 		must(node.Read(t.Context(), balsa.Linearizable))
 		_, exists := store.Lease(1)

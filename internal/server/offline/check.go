@@ -247,11 +247,11 @@ func (c *checker) store(g host.GroupData) error {
 }
 
 // openStore opens a copy of the store, which is empty if there is none.
-func (d *Dir) openStore() (kv.DurableStore, error) {
+func (d *Dir) openStore() (*kv.Store, error) {
 	return storeOn(disk.OpenCopy(d.diskOptions(), d.join(datadir.StoreDir)))
 }
 
-func storeOn(on kv.Disk, err error) (s kv.DurableStore, _ error) {
+func storeOn(on kv.Disk, err error) (s *kv.Store, _ error) {
 	if err == nil {
 		if s, err = kv.Open(on, cacheBytes); err != nil {
 			on.Close()

@@ -131,7 +131,7 @@ func (d *Dir) newestBase() (_ *Salvaged, isOutdated bool, _ error) {
 		return store, isOutdated, nil
 	}
 	empty, err := storeOn(disk.Open(d.diskOptions()))
-	return &Salvaged{Store: empty.Store, Source: "an empty store"}, true, err
+	return &Salvaged{Store: empty, Source: "an empty store"}, true, err
 }
 
 // isOnlyCurrentBase reports whether m is the newest snapshot of a member that keeps its keys in memory.

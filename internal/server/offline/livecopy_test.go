@@ -45,7 +45,7 @@ func runMember(t *testing.T, term raft.Term) moments {
 	}
 	random := rand.New(rand.NewPCG(3, uint64(term)))
 	for n := raft.Index(1); n <= 40; n++ {
-		c := randomCommand(random, synced+n, store.Store)
+		c := randomCommand(random, synced+n, store)
 		e := raft.Entry{Term: term, Index: synced + n, Type: raft.EntryCommand}
 		e.Data = must(c.AppendBinary(bytes.Repeat([]byte{1}, host.HeaderBytes)))
 		save := wal.Save{Group: serverGroup, HardState: raft.HardState{CurrentTerm: term}, Entries: []raft.Entry{e}}
@@ -56,7 +56,7 @@ func runMember(t *testing.T, term raft.Term) moments {
 		check(store.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{
 			balsa.NewEntry[kv.Command, kv.Response](e.Index, term, c, nil),
 		})))
-		m.keys[n] = keysOf(store.Store)
+		m.keys[n] = keysOf(store)
 		switch n % 10 {
 		case 5:
 			check(store.Sync())

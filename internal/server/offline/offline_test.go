@@ -19,6 +19,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/recovery"
@@ -56,7 +58,7 @@ func fixture(t *testing.T, onDisk bool) (string, map[string]kv.KeyValue) {
 		{ID: 1, Suffrage: raft.Voter, Target: raft.Voter}, {ID: 2, Suffrage: raft.Voter, Target: raft.Voter},
 	}}
 	initial := host.BootstrapData{Group: serverGroup, ID: 1, ClusterID: 7, Members: members, Index: synced, Rand: r}
-	model, storeDir := replayer{Salvaged: &Salvaged{Store: kv.New()}}, filepath.Join(t.TempDir(), "store")
+	model, storeDir := replayer{Salvaged: &Salvaged{Store: memdisk.NewStore()}}, filepath.Join(t.TempDir(), "store")
 	store := must(storeOn(disk.Open(disk.Options{Dir: storeDir, Deterministic: true, UnsafeNoFsync: true})))
 	for i := raft.Index(1); i <= synced; i++ {
 		c := randomCommand(r, i, model.Store)
@@ -299,7 +301,7 @@ func TestApplyToHost(t *testing.T) {
 		h := must(balsa.OpenHost(t.Context(), config))
 		defer h.Close()
 		group := balsa.GroupConfig{ID: 5, Members: []balsa.Member{{ID: 1}}}
-		node := must(balsa.StartGroup(t.Context(), h, group, kv.New()))
+		node := must(balsa.StartGroup(t.Context(), h, group, teststore.Volatile(memdisk.NewStore())))
 		return must(node.Propose(t.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("k")}})).Value.Put.Revision
 	}
 	put()
@@ -356,14 +358,15 @@ func TestApplyInterrupted(t *testing.T) {
 		if state := must(datadir.Inspect(original, d.path)); state.ClusterID == uint64(p.NewCluster) {
 			break
 		}
-		if _, err := balsa.Open(t.Context(), config, kv.New()); !errors.Is(err, balsa.ErrFenced) {
+		_, err := balsa.Open(t.Context(), config, teststore.Volatile(memdisk.NewStore()))
+		if !errors.Is(err, balsa.ErrFenced) {
 			t.Fatalf("start after a crash: %v", err)
 		}
 	}
 	writable = original
 	check(apply())
-	store := kv.New()
-	node := must(balsa.Open(t.Context(), config, store))
+	store := memdisk.NewStore()
+	node := must(balsa.Open(t.Context(), config, teststore.Volatile(store)))
 	defer node.Close()
 	must(node.Read(t.Context(), balsa.Linearizable))
 	if current, compacted := store.Revision(); current < 6000 || compacted != p.Revision {
@@ -386,7 +389,7 @@ func TestChosenSurvivorOfATakeover(t *testing.T) {
 	must(d.Apply(t.Context(), p, ApplyOptions{}))
 	node := must(balsa.Open(t.Context(), balsa.Config{
 		Dir: d.path, FS: writable, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
-	}, kv.New()))
+	}, teststore.Volatile(memdisk.NewStore())))
 	defer node.Close()
 	must(node.Read(t.Context(), balsa.Linearizable))
 	if members := node.Status().Members; len(members) != 2 || !members[1].Promoting {
@@ -446,7 +449,7 @@ func TestRejoinInterrupted(t *testing.T) {
 	check(apply())
 	node := must(balsa.Open(t.Context(), balsa.Config{
 		Dir: d.path, FS: original, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
-	}, kv.New()))
+	}, teststore.Volatile(memdisk.NewStore())))
 	defer node.Close()
 	if s := node.Status(); s.Cluster != uint64(p.NewCluster) || s.LastIndex != 0 {
 		t.Errorf("the member has the status %+v", s)
@@ -475,7 +478,7 @@ func TestSalvageAfterAStart(t *testing.T) {
 // TestSalvageIsTheUnion: each source is missing a value that the other has.
 func TestSalvageIsTheUnion(t *testing.T) {
 	source := func(l Losses, pairs ...string) *Salvaged {
-		r := replayer{Salvaged: &Salvaged{Store: kv.New(), Losses: l}}
+		r := replayer{Salvaged: &Salvaged{Store: memdisk.NewStore(), Losses: l}}
 		for _, pair := range pairs {
 			must(r.apply(kv.Command{Put: &kv.PutRequest{Key: []byte(pair[:1]), Value: []byte(pair)}}))
 		}

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/recovery"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestRehearsalKeepsItsID: with another ID, it would accept writes, and upload as the successor of production.
@@ -16,7 +16,7 @@ func TestRehearsalKeepsItsID(t *testing.T) {
 	d := openCopy(t, dir)
 	o := recovery.Options{Dead: []string{"2"}, Force: true, KeepSite: true, Rehearse: true}
 	must(d.Apply(t.Context(), must(recovery.NewPlan([]recovery.Report{must(d.Report())}, o)), ApplyOptions{}))
-	check(must(openMember(t, d, kv.New())).Close())
+	check(must(openMember(t, d, memdisk.NewStore())).Close())
 
 	_, errForce := host.ForceNewCluster(writable, d.path, 9, func(host.DataDir) error { return nil })
 	_, errPlan := recovery.NewPlan([]recovery.Report{must(d.Report())}, recovery.Options{Force: true})
@@ -41,7 +41,7 @@ func TestDrillStaysADrill(t *testing.T) {
 	recoverIt := func() {
 		plan := must(recovery.NewPlan([]recovery.Report{must(d.Report())}, recovery.Options{Force: true, Nonce: 5}))
 		must(d.Apply(t.Context(), plan, ApplyOptions{}))
-		check(must(openMember(t, d, kv.New())).Close())
+		check(must(openMember(t, d, memdisk.NewStore())).Close())
 	}
 	old := lineage.Drill(7)
 	force(old)

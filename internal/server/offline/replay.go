@@ -117,7 +117,7 @@ func (r *replayer) skip(first, last raft.Index) {
 // allowWrites starts the history of a restored store, which would otherwise reject all writes. The entry that did so
 // may be lost. A disk error is returned by the next command.
 func (r *replayer) allowWrites() {
-	if r.Store.History().IsDue() {
+	if r.Store.NewHistoryStatus().IsDue() {
 		_, _ = r.apply(kv.Command{NewHistory: &kv.NewHistoryRequest{Cluster: math.MaxUint64}})
 	}
 }

@@ -38,12 +38,8 @@ type Salvaged struct {
 	found     disk.Salvaged
 }
 
-// Close closes the store.
-func (s *Salvaged) Close() {
-	if on, ok := s.Store.OnDisk(); ok {
-		_ = on.Close() // it is temporary
-	}
-}
+// Close closes the store. It ignores errors, because the store is temporary.
+func (s *Salvaged) Close() { _ = s.Store.Close() }
 
 // Keys counts the keys.
 func (s *Salvaged) Keys() (int64, error) {
@@ -180,7 +176,7 @@ func (d *Dir) sources(checked Checked) (all []func() (*Salvaged, error)) {
 	}
 	add(func() (*Salvaged, error) {
 		s, err := storeOn(disk.Open(d.diskOptions()))
-		return &Salvaged{Store: s.Store, Source: "an empty store"}, err
+		return &Salvaged{Store: s, Source: "an empty store"}, err
 	})
 	for _, dir := range d.glob(datadir.Stores) {
 		if state.HasForeignStore() {
@@ -204,13 +200,13 @@ func (d *Dir) fromCheckpoint() (*Salvaged, error) {
 		return nil, unusable(err)
 	}
 	last := recovery.Position{Term: f.LastTerm, Index: f.LastIndex}
-	return &Salvaged{Store: s.Store, Source: "the store", last: last}, nil
+	return &Salvaged{Store: s, Source: "the store", last: last}, nil
 }
 
 func (d *Dir) fromStore() (*Salvaged, error) { return d.baseOf(d.openStore()) }
 
 // baseOf takes the result of opening a copy of the store.
-func (d *Dir) baseOf(s kv.DurableStore, err error) (*Salvaged, error) {
+func (d *Dir) baseOf(s *kv.Store, err error) (*Salvaged, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
@@ -219,7 +215,7 @@ func (d *Dir) baseOf(s kv.DurableStore, err error) (*Salvaged, error) {
 		s.Close()
 		return nil, errUnusable
 	}
-	return &Salvaged{Store: s.Store, Source: "the store", base: index, last: d.positionOf(index, term)}, nil
+	return &Salvaged{Store: s, Source: "the store", base: index, last: d.positionOf(index, term)}, nil
 }
 
 // openState opens a snapshot at the state machine's part.
@@ -249,16 +245,21 @@ func (d *Dir) fromSnapshot(m snapshot.Meta) (*Salvaged, error) {
 	s := &Salvaged{Source: d.snapshotName(m), base: m.Index, last: recovery.Position{Term: m.Term, Index: m.Index}}
 	d.Progress("reading "+s.Source, 0, r.Size())
 	if snapshots.Verify(m) != nil {
+		target, err := disk.Open(d.diskOptions())
+		if err != nil {
+			return nil, err
+		}
 		var from string
-		if s.Store, from, err = kv.SalvageSnapshot(r); err != nil {
-			return nil, errUnusable
+		if s.Store, from, err = kv.SalvageSnapshot(target, cacheBytes, r); err != nil {
+			target.Close()
+			return nil, unusable(err)
 		}
 		s.Source = "the readable part of " + s.Source
 		s.found = disk.Salvaged{Ranges: [][2]string{{from}}, Metadata: true, Inexact: true, Missing: int64(m.Index)}
 		return s, nil
 	}
 	store, err := storeOn(disk.Open(d.diskOptions()))
-	if s.Store = store.Store; err == nil {
+	if s.Store = store; err == nil {
 		if err = store.RestoreAt(r, m.Index, m.Term); err != nil {
 			s.Close()
 		}
@@ -292,7 +293,7 @@ func (d *Dir) fromFiles(dir string, unlisted bool) (*Salvaged, error) {
 		index, term, found.Ranges = all[0].Index, all[0].Term, [][2]string{{}}
 	}
 	return &Salvaged{
-		Store: store.Store, Source: "the readable parts of store/" + filepath.Base(dir), found: found,
+		Store: store, Source: "the readable parts of store/" + filepath.Base(dir), found: found,
 		base: index, last: d.positionOf(index, term),
 	}, nil
 }

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/tap"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/server/admit"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestRejectedCallLeavesNothing: the context of a call that is rejected by its header ends. Otherwise its timer keeps
@@ -24,7 +24,7 @@ import (
 func TestRejectedCallLeavesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clients := admit.NewTracker(admit.ClientLimits{}, nil, nil)
-		s := &Interceptor{store: kv.New(), clients: clients, budget: &admit.Budget{Clients: clients}}
+		s := &Interceptor{store: memdisk.NewStore(), clients: clients, budget: &admit.Budget{Clients: clients}}
 		s.budget.Shedding.Store(int32(admit.ShedWrites))
 		tapped := make(chan context.Context, 1)
 		server := grpc.NewServer(grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {

@@ -11,7 +11,7 @@ import (
 // Machine is the store as package node takes it.
 type Machine = node.StateMachine[kv.Command, kv.Response]
 
-// Store is a kv.DurableStore, or a wrapper of one.
+// Store is a *kv.Store, or a wrapper of one.
 type Store interface {
 	balsa.StateMachine[kv.Command, kv.Response]
 	balsa.OnDemandSnapshotter

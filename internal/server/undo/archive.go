@@ -55,5 +55,5 @@ func (u *Undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.
 		return nil, errors.Join(archives.Explain(u.Program, err), store.Close())
 	}
 	u.ArchivedAt = replayed.Time
-	return store.Store, nil
+	return store, nil
 }

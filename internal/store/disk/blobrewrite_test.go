@@ -32,14 +32,14 @@ func newThinnedStore(t *testing.T, isCompacted bool) thinnedStore {
 	d := openSmall(t, fs, "d") // a deterministic store rewrites nothing, and its files seem old
 	s, err := kv.Open(d, 1<<20)
 	noError(t, err)
-	applyCommands(t, s.Store, keys, func(i int) kv.Command {
+	applyCommands(t, s, keys, func(i int) kv.Command {
 		value := make([]byte, 3000)
 		random.Read(value)
 		return kv.Command{Put: &kv.PutRequest{Key: fmt.Appendf(nil, "%d/%d", i%10, i), Value: value}}
 	})
 	noError(t, s.Sync())
-	applyCommands(t, s.Store, 1, func(int) kv.Command { return deleteCommand("1", "a") })
-	applyCommands(t, s.Store, 1, func(int) kv.Command {
+	applyCommands(t, s, 1, func(int) kv.Command { return deleteCommand("1", "a") })
+	applyCommands(t, s, 1, func(int) kv.Command {
 		return kv.Command{Compact: &kv.CompactRequest{Revision: keys + 2}}
 	})
 	noError(t, s.Sync())

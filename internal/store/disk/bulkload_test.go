@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // randomHistory has puts, deletes and leases on keys that are prefixes of each other.
 func randomHistory(t *testing.T, seed uint64) *kv.Store {
-	s, r := kv.New(), rand.New(rand.NewPCG(seed, 0))
+	s, r := memdisk.NewStore(), rand.New(rand.NewPCG(seed, 0))
 	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		for range 2000 {
 			key := append(fmt.Append(nil, r.IntN(150)), make([]byte, r.IntN(3))...)
@@ -59,7 +60,7 @@ func loadedRecords(t *testing.T, from *kv.Store, compacted int64, sortDir string
 		Dir: t.TempDir(), SortDir: sortDir, MemtableBytes: 64 << 10, blockKeys: 4, UnsafeNoFsync: true,
 	})
 	check(err)
-	var s kv.DurableStore
+	var s *kv.Store
 	if compacted == 0 {
 		s, err = kv.Open(successorSpy{d, &d}, 1<<20)
 		check(err)
@@ -67,10 +68,10 @@ func loadedRecords(t *testing.T, from *kv.Store, compacted int64, sortDir string
 		write, err := from.Snapshot()
 		check(err, write(&snapshot), s.Restore(&snapshot))
 	} else {
-		l, r := kv.NewLoaderOnDisk(d, 16<<10, compacted), from.Revisions()
+		l, r := kv.NewLoader(d, 16<<10, compacted), from.Revisions()
 		defer r.Close()
 		check(l.Lease(2, 60), r.Each(l.Add))
-		s.Store, err = l.Store()
+		s, err = l.Store()
 		check(err)
 	}
 	defer s.Close()
@@ -110,7 +111,7 @@ func TestBulkLoadRejectsAnImpossibleHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	l := kv.NewLoaderOnDisk(d, 1<<20, -1)
+	l := kv.NewLoader(d, 1<<20, -1)
 	defer l.Abort()
 	for revision := int64(2); revision <= 3; revision++ {
 		l.Add(&kv.Change{Key: "a", Now: kv.Version{CreateRevision: revision, ModRevision: revision, Version: 1}})

@@ -218,7 +218,7 @@ func TestCorruptCheckpointStopsStore(t *testing.T) {
 }
 
 // restoreFrom opens the store on a disk, and restores a checkpoint into it.
-func restoreFrom(t *testing.T, d kv.Disk, files *checkpoint.Received) (kv.DurableStore, error) {
+func restoreFrom(t *testing.T, d kv.Disk, files *checkpoint.Received) (*kv.Store, error) {
 	st, err := kv.Open(d, 1<<20)
 	noError(t, err)
 	return st, st.RestoreAt(files, 77, 2)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -35,7 +36,7 @@ func corruptBlocksUnderLoad(t *testing.T, firstSeed, endSeed uint64) {
 	restarts := 0
 	for seed := firstSeed; seed < endSeed; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			m := &loadedMember{t: t, r: rand.New(rand.NewPCG(seed, 0)), fs: memfs.New(), want: kv.New()}
+			m := &loadedMember{t: t, r: rand.New(rand.NewPCG(seed, 0)), fs: memfs.New(), want: memdisk.NewStore()}
 			defer m.close()
 			m.run()
 			restarts += m.restarts
@@ -53,7 +54,7 @@ type loadedMember struct {
 	want *kv.Store
 
 	disk     *store
-	store    kv.DurableStore
+	store    *kv.Store
 	restarts int
 }
 
@@ -89,7 +90,7 @@ func (m *loadedMember) open() error {
 }
 
 func (m *loadedMember) close() {
-	if m.store.Store != nil {
+	if m.store != nil {
 		m.store.Close() // the error is that of the corruption
 	}
 	m.disk.Close()
@@ -158,14 +159,14 @@ func (m *loadedMember) step() error {
 	all := kv.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 	got, err := m.store.Range(all)
 	if want, _ := m.want.Range(all); err == nil && !reflect.DeepEqual(got, want) {
-		m.t.Fatalf("the store serves %d keys at revision %d, which differ from the %d in memory", len(got.KVs),
+		m.t.Fatalf("the store serves %d keys at revision %d, which differ from the oracle's %d", len(got.KVs),
 			got.Revision, len(want.KVs))
 	}
 	return err
 }
 
 // read may fail, but must not be wrong.
-func (m *loadedMember) read(s kv.DurableStore, from []byte) {
+func (m *loadedMember) read(s *kv.Store, from []byte) {
 	for range 5 {
 		got, err := s.Range(kv.RangeRequest{Key: from, RangeEnd: []byte{0}, Limit: 20})
 		for _, found := range got.KVs {

@@ -11,12 +11,13 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // watchedStore is a store on disk whose events a test reads.
 type watchedStore struct {
-	kv.DurableStore
+	*kv.Store
 	t       *testing.T
 	disk    kv.Disk
 	options Options
@@ -41,17 +42,17 @@ func (s *watchedStore) restart() {
 	}
 	d, err := Open(s.options)
 	noError(s.t, err)
-	s.DurableStore, s.disk = kv.DurableStore{}, d
+	s.Store, s.disk = nil, d
 	s.reopen()
 }
 
-// reopen drops the changes that the store has in memory, as a restart does.
+// reopen drops the changes that the store has in oracle, as a restart does.
 func (s *watchedStore) reopen() {
 	if s.Store != nil {
 		noError(s.t, s.Sync())
 	}
 	var err error
-	s.DurableStore, err = kv.Open(s.disk, 1<<20)
+	s.Store, err = kv.Open(s.disk, 1<<20)
 	noError(s.t, err)
 }
 
@@ -172,7 +173,7 @@ func TestReplayWindowCost(t *testing.T) {
 	}
 }
 
-// TestEventsIn compares the events of random ranges, on disk and in memory, with a filtered scan of all events. Long
+// TestEventsIn compares the events of random ranges, on disk and in oracle, with a filtered scan of all events. Long
 // keys make a key scan reach its limit.
 func TestEventsIn(t *testing.T) {
 	long.Sweep(t)
@@ -196,12 +197,12 @@ func TestEventsIn(t *testing.T) {
 		}
 		const compacted = 50
 		commands[100] = kv.Command{Compact: &kv.CompactRequest{Revision: compacted}}
-		s, memory := newWatchedStore(t), kv.New()
-		applyCommands(t, memory, 400, func(i int) kv.Command { return commands[i] })
+		s, oracle := newWatchedStore(t), memdisk.NewStore()
+		applyCommands(t, oracle, 400, func(i int) kv.Command { return commands[i] })
 		applyCommands(t, s.Store, 380, func(i int) kv.Command { return commands[i] })
 		s.reopen()
 		applyCommands(t, s.Store, 20, func(i int) kv.Command { return commands[380+i] })
-		all := eventsIn(t, memory, "", "", compacted, math.MaxInt64, math.MaxInt)
+		all := eventsIn(t, oracle, "", "", compacted, math.MaxInt64, math.MaxInt)
 		for range 60 {
 			first := key()
 			end := []string{first + "\x00", key(), ""}[random.IntN(3)]
@@ -213,7 +214,7 @@ func TestEventsIn(t *testing.T) {
 					want = append(want, e)
 				}
 			}
-			for name, store := range map[string]*kv.Store{"on disk": s.Store, "in memory": memory} {
+			for name, store := range map[string]*kv.Store{"Pebble": s.Store, "the oracle": oracle} {
 				if got := eventsIn(t, store, first, end, from, to, math.MaxInt); !reflect.DeepEqual(got, want) {
 					t.Fatalf("seed %d, %s: [%.3q, %.3q) from %d to %d has %d events, which differ from the %d wanted",
 						seed, name, first, end, from, to, len(got), len(want))

@@ -86,7 +86,7 @@ func BenchmarkRangeOfLongValues(b *testing.B) {
 			noError(b, err)
 			defer s.Close()
 			const total = 128 << 20
-			applyCommands(b, s.Store, total/length, func(i int) kv.Command {
+			applyCommands(b, s, total/length, func(i int) kv.Command {
 				put := &kv.PutRequest{Key: fmt.Appendf(nil, "%04d", i), Value: valueOfLength(i, length)}
 				return kv.Command{Put: put}
 			})

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/disk/internal/pebblefmt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -18,7 +19,7 @@ import (
 
 const coldKeys = 400
 
-// coldStore is a store whose reads each take a millisecond of simulated time, and one in memory with the same keys.
+// coldStore is a store whose reads each take a millisecond of simulated time, and an oracle with the same keys.
 type coldStore struct {
 	*watchedStore
 	want        *kv.Store
@@ -34,7 +35,7 @@ func coldKey(i int) []byte {
 func onColdStore(t *testing.T, test func(*testing.T, *coldStore)) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := memfs.New()
-		s := &coldStore{watchedStore: openWatchedStore(t, Options{FS: fs, Dir: "d"}), want: kv.New()}
+		s := &coldStore{watchedStore: openWatchedStore(t, Options{FS: fs, Dir: "d"}), want: memdisk.NewStore()}
 		s.applyToBoth(2*coldKeys, func(i int) kv.Command {
 			value := make([]byte, []int{0, 10, 300, 300, 9000, 9000, 9000}[i%7])
 			if i%199 == 50 {
@@ -78,7 +79,7 @@ func (s *coldStore) expectRange(r kv.RangeRequest) {
 	r.Key, r.RangeEnd = []byte{0}, []byte{0}
 	got, err := s.Range(r)
 	if want, _ := s.want.Range(r); err != nil || !reflect.DeepEqual(got, want) {
-		s.t.Errorf("%+v returns other keys than in memory: %d instead of %d, %v", r, len(got.KVs), len(want.KVs), err)
+		s.t.Errorf("%+v returns other keys than the oracle: %d instead of %d, %v", r, len(got.KVs), len(want.KVs), err)
 	}
 }
 
@@ -101,7 +102,7 @@ func TestColdEvents(t *testing.T) {
 			for _, end := range []string{"", "020"} {
 				got, want := eventsIn(t, s.Store, "", end, 1, 1e6, 1e6), eventsIn(t, s.want, "", end, 1, 1e6, 1e6)
 				if !reflect.DeepEqual(got, want) {
-					t.Errorf("the events differ from those in memory: %d instead of %d", len(got), len(want))
+					t.Errorf("the events differ from the oracle's: %d instead of %d", len(got), len(want))
 				}
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -163,7 +164,7 @@ func TestScansDuringChurn(t *testing.T) {
 		s := openWatchedStore(t, Options{
 			Dir: t.TempDir(), UnsafeNoFsync: true, Deterministic: true, blockKeys: 6, recentBytesMax: 500 << (2 * seed),
 		})
-		memory, live, keysAt := kv.New(), map[string]bool{}, map[int64][]string{}
+		oracle, live, keysAt := memdisk.NewStore(), map[string]bool{}, map[int64][]string{}
 		floor, current, listed := int64(1), int64(1), 0
 		for round := range 60 {
 			old, oldRevision := s.reader(), current
@@ -175,7 +176,7 @@ func TestScansDuringChurn(t *testing.T) {
 					c, live[k] = putCommand(k), true
 				}
 				s.apply(c)
-				applyCommands(t, memory, 1, func(int) kv.Command { return c })
+				applyCommands(t, oracle, 1, func(int) kv.Command { return c })
 				current, _ = s.Revision()
 				keysAt[current] = slices.Sorted(maps.Keys(live))
 			}
@@ -184,7 +185,7 @@ func TestScansDuringChurn(t *testing.T) {
 				keys, at := span{key(), []string{key(), ""}[random.IntN(2)]}, max(floor, current-random.Int64N(150))
 				checkScan(t, r, keys, at, keysAt[at])
 				checkScan(t, old, keys, math.MaxInt64, keysAt[oldRevision])
-				checkKeyScan(t, r, keys, at, eventsIn(t, memory, keys.from, keys.end, at, current, math.MaxInt))
+				checkKeyScan(t, r, keys, at, eventsIn(t, oracle, keys.from, keys.end, at, current, math.MaxInt))
 			}
 			noError(t, r.Close())
 			noError(t, old.Close())

@@ -177,10 +177,10 @@ func (c Command) Growth() int64 {
 	return 0
 }
 
-func (r *PutRequest) growth() int64 {
-	added := version{value: r.Value}
-	return chainBytes + int64(len(r.Key)) + added.bytes()
-}
+// putGrowth is what a put counts for beyond its key and value. It is well above storedBytes, the overhead in Size.
+const putGrowth = 240
+
+func (r *PutRequest) growth() int64 { return putGrowth + int64(len(r.Key)+len(r.Value)) }
 
 func (r *TxnRequest) growth() int64 {
 	var branches [2]int64
@@ -216,7 +216,7 @@ func (d *decoder) alarm() Alarm {
 }
 
 // alarmsBlock reads the alarms block.
-func (l *loader) alarmsBlock(d *decoder) {
+func (l *snapshotLoader) alarmsBlock(d *decoder) {
 	a := &l.alarms
 	if a.requests = d.uvarint(); d.err == nil && (a.requests == 0 || a.requests > numberMax) {
 		d.fail("alarm request count %d is out of range", a.requests)

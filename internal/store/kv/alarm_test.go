@@ -97,7 +97,7 @@ func TestAlarmCauses(t *testing.T) {
 
 // TestAlarmsAreBounded: alarms for nonexistent member IDs cannot exhaust memory, and each alarm can still be disarmed.
 func TestAlarmsAreBounded(t *testing.T) {
-	s := New()
+	s := newStore()
 	for i := range uint64(alarmsMax) {
 		if err := applyOne(s, raise(AlarmNoSpace, i)).Err; err != nil {
 			t.Fatal(err)

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// TestAllocations bounds the allocations per command in an on-disk store. Every member pays for them, in the goroutine
+// TestAllocations bounds the allocations per command. Every member pays for them, in the goroutine
 // that limits the cluster's throughput.
 func TestAllocations(t *testing.T) {
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 30}, 1<<30)
-	mustApply(s.Store, put("first", "is written at once"))
+	mustApply(s, put("first", "is written at once"))
 	const batchSize = 100
 	apply := func(command func(key string) Command) func() {
 		var batch []logEntry

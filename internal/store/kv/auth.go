@@ -174,7 +174,7 @@ func (p *permissionCheck) lease(id int64) error {
 		return nil
 	}
 	var err error
-	p.view.leased(l, func(key []byte) bool {
+	p.view.backend.leasedBefore(p.view, id, func(key []byte) bool {
 		err = p.auth.MayWrite(p.caller, key, nil)
 		return err == nil
 	})
@@ -192,24 +192,9 @@ type leaseWriter struct {
 	revision uint64 // auth revision
 }
 
-// leased calls visit with the keys that are attached to a lease before the command being applied, until visit returns
-// false.
-func (v *view) leased(l *lease, visit func(key []byte) bool) {
-	if v.disk != nil {
-		v.disk.leasedBefore(v, l.ID, visit)
-		return
-	}
-	visited := 0
-	l.keys.Scan(func(key string, _ *chain) bool {
-		if visited++; visited%scanChunk == 0 {
-			v.pause()
-		}
-		return visit([]byte(key))
-	})
-}
-
-// leasedBefore implements view.leased for an on-disk store.
-func (d *onDisk) leasedBefore(v *view, id int64, visit func(key []byte) bool) {
+// leasedBefore calls visit with the keys that are attached to a lease before the command being applied, until visit
+// returns false.
+func (d *backend) leasedBefore(v *view, id int64, visit func(key []byte) bool) {
 	more, changed := true, d.pendingKeys()
 	d.read(v, v.current, func(r DiskReader) error {
 		return r.Leased(id, "", func(key []byte) bool {

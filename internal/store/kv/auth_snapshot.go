@@ -8,7 +8,7 @@ import (
 )
 
 // Users and roles have the same encoding in commands, snapshots and notes. A snapshot has all of them in its auth
-// block. An on-disk store has one note for each, so that a change writes little.
+// block. The disk has one note for each, so that a change writes little.
 
 const (
 	changeNoPassword uint64 = 1 << iota
@@ -148,7 +148,7 @@ func appendAuthBlock(b []byte, a *auth.State) []byte {
 }
 
 // authBlock reads the auth block.
-func (l *loader) authBlock(d *decoder) {
+func (l *snapshotLoader) authBlock(d *decoder) {
 	payload := d.rest
 	var p auth.Parts
 	d.auth(&p)

@@ -25,11 +25,11 @@ func entries(commands []Command) []balsa.Entry[Command, Response] {
 
 // benchPut measures Apply in batches of 64 decoded puts of 256 bytes, which overwrite existing keys.
 func benchPut(b *testing.B, keys int, compactEvery int) {
-	s := New()
+	s := newStore()
 	value := make([]byte, 256)
 	random := rand.New(rand.NewSource(1))
 	for i := range keys {
-		s.apply(Command{Put: &PutRequest{Key: benchKey(i), Value: value}})
+		applyOne(s, Command{Put: &PutRequest{Key: benchKey(i), Value: value}})
 	}
 	encoded := make([][]byte, 1<<16)
 	for i := range encoded {
@@ -49,7 +49,7 @@ func benchPut(b *testing.B, keys int, compactEvery int) {
 		}
 		s.Apply(slices.Values(batch))
 		if compactEvery > 0 && i/64%(compactEvery/64) == 0 {
-			s.apply(Command{Compact: &CompactRequest{Revision: s.current - 1}})
+			applyOne(s, Command{Compact: &CompactRequest{Revision: s.current - 1}})
 		}
 	}
 }
@@ -59,7 +59,7 @@ func BenchmarkPut1M(b *testing.B)          { benchPut(b, 1_000_000, 0) }
 func BenchmarkPut1MCompacted(b *testing.B) { benchPut(b, 1_000_000, 100_000) }
 
 func BenchmarkPutNew(b *testing.B) {
-	s := New()
+	s := newStore()
 	value := make([]byte, 256)
 	random := rand.New(rand.NewSource(1))
 	batch := make([]balsa.Entry[Command, Response], 64)
@@ -73,9 +73,9 @@ func BenchmarkPutNew(b *testing.B) {
 }
 
 func benchStore(keys int) *Store {
-	s := New()
+	s := newStore()
 	for i := range keys {
-		s.apply(Command{Put: &PutRequest{Key: benchKey(i), Value: make([]byte, 256)}})
+		applyOne(s, Command{Put: &PutRequest{Key: benchKey(i), Value: make([]byte, 256)}})
 	}
 	return s
 }

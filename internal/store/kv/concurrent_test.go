@@ -22,16 +22,14 @@ func TestReadersDuringApply(t *testing.T) {
 	eachStoreFor(t, 60, readersDuringApply)
 }
 
-func TestReadersDuringApplyOnDisk(t *testing.T) {
+func TestReadersDuringApplyLong(t *testing.T) {
 	long.Test(t)
-	readersDuringApply(t, openEmpty(t, pebbleDisk, 1<<20).Store, 60)
+	readersDuringApply(t, openEmpty(t, pebbleDisk, 1<<20), 60)
 }
 
 func readersDuringApply(t *testing.T, s *Store, rounds int) {
 	const keys = 3 * scanChunk
-	if s.disk != nil {
-		s.disk.partBytes = scanChunk * 200
-	}
+	s.backend.partBytes = scanChunk * 200
 	var done atomic.Bool
 	var running sync.WaitGroup
 	var reads atomic.Int64
@@ -45,7 +43,7 @@ func readersDuringApply(t *testing.T, s *Store, rounds int) {
 	}
 	running.Go(func() {
 		for !done.Load() {
-			s.Trim() // for an on-disk store, Apply does little trimming
+			s.Trim() // Apply does little trimming
 			runtime.Gosched()
 		}
 	})
@@ -120,14 +118,14 @@ func readAll(t *testing.T, s *Store, keys int64) {
 
 // TestApplyLetsReadersIn: a read does not wait for the end of a batch, however long the batch is.
 func TestApplyLetsReadersIn(t *testing.T) {
-	s := New()
+	s := newStore()
 	var started, read atomic.Bool
 	var running sync.WaitGroup
 	running.Go(func() {
 		for !started.Load() {
 			runtime.Gosched()
 		}
-		s.Revision()
+		s.Members() // takes the lock
 		read.Store(true)
 	})
 	n := 0

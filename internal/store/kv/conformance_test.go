@@ -3,14 +3,13 @@ package kv
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
 )
 
 // TestConformance: the store satisfies the contract of balsa.StateMachine.
 func TestConformance(t *testing.T) {
 	balsatest.StateMachine(t,
-		func() balsa.StateMachine[Command, Response] { return New() },
+		newVolatile,
 		randomCommand,
 		balsatest.Options[Command, Response]{
 			SameBytes: true,

@@ -11,7 +11,7 @@ import (
 
 // TestCounts: a store counts its keys, even after a restore, and notifies an observer of each command.
 func TestCounts(t *testing.T) {
-	s := New()
+	s := newStore()
 	var rejections []error
 	s.Observe(func(_ Command, err error, took time.Duration) {
 		if took < 0 {
@@ -54,7 +54,7 @@ func TestCounts(t *testing.T) {
 	if err == nil {
 		err = write(&snapshot)
 	}
-	again := New()
+	again := newStore()
 	if err == nil {
 		err = again.Restore(&snapshot)
 	}

@@ -8,14 +8,14 @@ import "github.com/balsa-raft/balsa/internal/store/auth"
 func (s *Store) Detach() {
 	old := s.state
 	s.state = newState()
-	s.current, s.compacted, s.keys, s.changes, s.bytes = old.current, old.compacted, old.keys, old.changes, old.bytes
-	s.leases, s.disk = old.leases, old.disk
+	s.current, s.compacted, s.keyCount, s.bytes = old.current, old.compacted, old.keyCount, old.bytes
+	s.leases, s.backend = old.leases, old.backend
 	s.leases.lessor = Keeper{}
 	if s.auth = old.auth; s.auth != nil {
 		s.auth = s.auth.WithoutTokenKey()
 	}
-	if old.history != nil { // an exact copy may get the same cluster ID
-		s.history = &History{DueFrom: old.history.DueFrom}
+	if old.newHistory != nil { // an exact copy may get the same cluster ID
+		s.newHistory = &NewHistoryStatus{DueFrom: old.newHistory.DueFrom}
 	}
 	// The alarms note exists only in a store that has had an alarm, so delete it.
 	changed := []DiskNote{{Name: noteMembers}, {Name: noteAlarms}}
@@ -42,29 +42,21 @@ func (s *Store) ReplaceUsers(users *auth.State) {
 	_ = s.commitOffline(s.encodeNotes(dirtyNotes{auth: old})) // the store records the error
 }
 
-// commitOffline makes a change visible that was made outside Apply, while nothing else uses the store. An on-disk store
-// also writes it to the disk.
+// commitOffline writes a change to the disk and makes it visible. The change was made outside Apply, while nothing else
+// uses the store.
 func (s *Store) commitOffline(changed []DiskNote) error {
-	if d := s.disk; d != nil {
-		if d.unfinished {
-			if err := d.undoUnfinished(); err != nil {
-				return err
-			}
-		}
-		d.visible.upToDate = false
-		d.state.Current, d.state.Compacted = s.current, s.compacted
-		d.backlog.add(d.state, d.end, changed, 0)
-		if err := d.writeBacklog(); err != nil {
+	d := s.backend
+	if d.unfinished {
+		if err := d.undoUnfinished(); err != nil {
 			return err
 		}
 	}
+	d.visible.upToDate = false
+	d.state.Current, d.state.Compacted = s.current, s.compacted
+	d.backlog.add(d.state, d.end, changed, 0)
+	if err := d.writeBacklog(); err != nil {
+		return err
+	}
 	s.makeVisible()
 	return nil
-}
-
-// OnDisk returns the store as a DurableStore, and false if the store is in memory.
-func (s *Store) OnDisk() (DurableStore, bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return DurableStore{s}, s.disk != nil
 }

@@ -8,12 +8,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
-// TestDetachAndRaiseOnDisk: after Detach and Raise, an on-disk store equals an in-memory one, even after it is
-// reopened.
-func TestDetachAndRaiseOnDisk(t *testing.T) {
+// TestDetachAndRaise: their effects survive a restart, so the store equals one that has never been reopened.
+func TestDetachAndRaise(t *testing.T) {
 	for name, used := range map[string]testDisk{"simple": simpleDisk(), "pebble": pebbleDisk()} {
 		t.Run(name, func(t *testing.T) {
-			open := func() DurableStore {
+			open := func() *Store {
 				t.Helper()
 				disk, err := used.open()
 				if err != nil {
@@ -25,7 +24,7 @@ func TestDetachAndRaiseOnDisk(t *testing.T) {
 				}
 				return s
 			}
-			on, memory := open(), New()
+			on, reference := open(), newStore()
 			g := &generator{Rand: rand.New(rand.NewSource(1))}
 			commands := []Command{
 				{Publish: &MemberAttributes{ID: 1, Name: "one"}},
@@ -36,15 +35,15 @@ func TestDetachAndRaiseOnDisk(t *testing.T) {
 				{Put: &PutRequest{Key: []byte("leased"), Lease: 7}},
 			}
 			for i := range 300 {
-				g.current, _ = memory.Revision()
+				g.current, _ = reference.Revision()
 				c := g.change()
 				if i < len(commands) {
 					c = commands[i]
 				}
-				applyOne(memory, c)
-				applyOne(on.Store, c)
+				applyOne(reference, c)
+				applyOne(on, c)
 			}
-			for _, s := range []*Store{memory, on.Store} {
+			for _, s := range []*Store{reference, on} {
 				mustApply(s, asUser(auth.Root, authChange(auth.Change{Op: auth.UserAdd, User: "new"})))
 				mustApply(s, asUser(auth.Root, authChange(auth.Change{Op: auth.SetTokenKey, Key: []byte("key")})))
 				s.Detach()
@@ -55,10 +54,10 @@ func TestDetachAndRaiseOnDisk(t *testing.T) {
 					t.Error("not all is trimmed")
 				}
 			}
-			want := snapshotOf(t, memory)
+			want := snapshotOf(t, reference)
 			for range 2 {
-				if !reflect.DeepEqual(snapshotOf(t, on.Store), want) {
-					t.Fatal("the store on a disk has another state")
+				if !reflect.DeepEqual(snapshotOf(t, on), want) {
+					t.Fatal("the store has another state")
 				}
 				if a := on.Auth(); len(a.Users()) == 0 || a.TokenKey() != nil {
 					t.Errorf("users %v, token key %q", a.Users(), a.TokenKey())
@@ -71,18 +70,18 @@ func TestDetachAndRaiseOnDisk(t *testing.T) {
 				}
 				on = open()
 			}
-			for _, s := range []*Store{memory, on.Store} {
+			for _, s := range []*Store{reference, on} {
 				s.ForgetUsers()
 			}
 			if err := on.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if on = open(); !reflect.DeepEqual(on.Auth().Parts(), auth.New().Parts()) || memory.Auth().Enabled() {
+			if on = open(); !reflect.DeepEqual(on.Auth().Parts(), auth.New().Parts()) || reference.Auth().Enabled() {
 				t.Errorf("users are not forgotten: %+v", on.Auth().Parts())
 			}
 			put := Command{Put: &PutRequest{Key: []byte("a")}}
-			if a, b := applyOne(memory, put), applyOne(on.Store, put); !reflect.DeepEqual(a, b) {
-				t.Errorf("the next put is %s, and in memory %s", show(b), show(a))
+			if a, b := applyOne(reference, put), applyOne(on, put); !reflect.DeepEqual(a, b) {
+				t.Errorf("the next put is %s, and in the reference %s", show(b), show(a))
 			}
 		})
 	}

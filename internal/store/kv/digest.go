@@ -75,7 +75,7 @@ func (s *Store) takeDigest() balsa.Digest {
 	d := &s.digester
 	d.number(uint64(s.current))
 	d.number(uint64(s.compacted))
-	d.number(uint64(s.keys.present))
+	d.number(uint64(s.keyCount))
 	d.number(uint64(len(s.leases.byID)))
 	d.number(s.leases.granted)
 	d.number(s.leases.lessor.Member)

@@ -41,7 +41,7 @@ func TestDigestGolden(t *testing.T) {
 	}
 	seen, all := map[balsa.Digest]Command{}, balsa.Digest{Version: digestVersion}
 	for _, c := range changes {
-		s := New()
+		s := newStore()
 		for _, c := range state {
 			digestOf(t, s, c)
 		}
@@ -61,7 +61,7 @@ func TestDigestGolden(t *testing.T) {
 func BenchmarkDigest(b *testing.B) {
 	for _, size := range []int{256, 4 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			s, v := New(), version{value: slices.Repeat([]byte{1}, size)}
+			s, v := newStore(), version{value: slices.Repeat([]byte{1}, size)}
 			for b.Loop() {
 				s.digester.version("/registry/pods/default/web-0", &v)
 				s.takeDigest()

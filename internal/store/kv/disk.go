@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/keyorder"
 )
 
-// Disk is the storage backend of a Store that is larger than memory. It holds the versions of the keys, and the rest of
+// Disk is the storage engine of a Store. It holds the versions of the keys, and the rest of
 // the state as metadata records, called notes. Package disk implements it with Pebble. Tests wrap that disk to inject
 // faults, and compare it with a model.
 //
@@ -169,7 +169,7 @@ type DiskReader interface {
 	Leased(lease int64, from string, visit func(key []byte) bool) error
 	Close() error
 
-	// The methods below read a whole store in the order of its files: see ondisk_scan.go.
+	// The methods below read a whole store in the order of its files: see history_scan.go.
 
 	// Walk calls visit with each key's versions after the floor, and its newest one at or before the floor, until visit
 	// returns false. They are sorted by key and then newest first, include tombstones, and have no values.

@@ -5,7 +5,7 @@
 //
 // The store counts revisions. An empty store is at revision 1. A command that changes something increments the revision
 // once, however many keys it changes; a command that changes nothing does not. Each put or delete adds a version to the
-// key's chain. The version of a delete is a tombstone. The changes of one revision are numbered from 0, in order; these
+// key. The version of a delete is a tombstone. The changes of one revision are numbered from 0, in order; these
 // numbers are their sub-revisions.
 //
 // A read sees the store as of a revision, the latest or an older one. For each key it sees the newest version at or
@@ -35,40 +35,44 @@
 //
 // Members stay identical because apply depends only on the commands and their order. An invalid command gets one of
 // this package's sentinel errors as its response, and changes nothing. Apply never reads Limits or Size, which may
-// differ between members. The progress of a compaction in freeing memory differs too, but only Size shows it: the
+// differ between members. The progress of a compaction in freeing space differs too, but only Size shows it: the
 // revision of the last CompactRequest in the log determines what is compacted. A command that cannot be decoded stops
 // the member (Command.UnmarshalBinary), because other members may understand it.
 //
 // Apply reports a digest of what each command has changed (digest.go), by which Balsa detects a member that diverges.
 //
+// # Storage
+//
+// The keys, with all their versions, are on a Disk, which package disk implements with Pebble. So a store can be much
+// larger than memory, and resumes from the disk at startup. The rest of the state is small. It is in memory, and the
+// disk has a copy (notes.go).
+//
+// The disk gets the changes in bulk, together with the applied index, and is synced before the log is compacted.
+// Until then the log makes them durable. A command that changes more than a few MiB is written in parts, and is still
+// atomic (parts.go).
+//
 // # Concurrency
 //
 // Balsa calls Apply from one goroutine at a time. Reads may come from any goroutine. They share a lock that protects
-// only memory: both reads and long commands release it after every few hundred keys. Consistency comes from MVCC. A
-// command writes at a revision that no reader sees until the command is done. A read that releases the lock pins the
-// revisions that it needs, so that they are not freed under it.
+// only memory, and is released for disk I/O. Consistency comes from MVCC. Commands write at revisions that no
+// reader sees until their batch is committed. A read that releases the lock pins the revisions that it needs, so that
+// they are not freed under it.
 //
 // A snapshot is such a read, of everything. Restore builds the new state next to the old one, and then swaps it in
 // atomically. Reads in progress finish on the old state.
+//
+// # Where to start
+//
+// The comments of these types state the invariants, each with an example:
+//   - Store: the applied state and the visible state.
+//   - view: how a read stays consistent without the lock. Pinned is a view that spans several calls.
+//   - backend: the stages of a change on its way to the disk. Its parts are pending, backlog and recent.
+//   - Loader: what a valid history is.
 //
 // # Ownership
 //
 // Apply copies what it retains of a command. Keys in responses are copies. Values in responses are the store's own
 // bytes, which never change and must not be modified.
-//
-// # Memory and disk
-//
-// New creates an in-memory store. The replicated log makes it durable: when a member starts, the log is replayed, from
-// its start or on top of a snapshot.
-//
-// Open opens a store whose keys, with all their versions, are on a Disk. Package disk implements it. Such a store
-// can be much larger than memory, and resumes from the disk at startup. The two kinds share most code, and are tested
-// against each other.
-//
-// The on-disk code is mainly in ondisk*.go, recent*.go, parts.go and shown.go; many shared files also branch on the
-// kind. At the end of a batch of commands, readers see all of it at once: keys, leases, users, alarms and members. The
-// disk gets the changes in bulk, together with the applied index. Readers use the disk without the store's lock. A
-// command that changes more than a few MiB is committed in parts, and is still atomic.
 //
 // # Responses
 //

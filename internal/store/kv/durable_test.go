@@ -11,7 +11,7 @@ import (
 )
 
 // openOn opens the store on a disk.
-func openOn(t *testing.T, open func() (Disk, error)) DurableStore {
+func openOn(t *testing.T, open func() (Disk, error)) *Store {
 	t.Helper()
 	disk, err := open()
 	if err != nil {
@@ -25,7 +25,7 @@ func openOn(t *testing.T, open func() (Disk, error)) DurableStore {
 }
 
 // putAt applies a put at index 7, term 3.
-func putAt(t *testing.T, s DurableStore) {
+func putAt(t *testing.T, s *Store) {
 	t.Helper()
 	entry := balsa.NewEntry(7, 3, put("a", "1"), func(Response) {})
 	if err := s.Apply(slices.Values([]balsa.Entry[Command, Response]{entry})); err != nil {
@@ -39,10 +39,10 @@ func TestPowerCutOnDisk(t *testing.T) { eachDisk(t, powerCutOnDisk) }
 
 func powerCutOnDisk(t *testing.T, newDisk func() testDisk) {
 	want := storeOf(put("a", "1"))
-	for name, makeDurable := range map[string]func(DurableStore) error{
-		"Sync":      func(s DurableStore) error { putAt(t, s); return s.Sync() },
-		"Close":     func(s DurableStore) error { putAt(t, s); return s.Close() },
-		"RestoreAt": func(s DurableStore) error { return s.RestoreAt(bytes.NewReader(snapshotOf(t, want)), 7, 3) },
+	for name, makeDurable := range map[string]func(*Store) error{
+		"Sync":      func(s *Store) error { putAt(t, s); return s.Sync() },
+		"Close":     func(s *Store) error { putAt(t, s); return s.Close() },
+		"RestoreAt": func(s *Store) error { return s.RestoreAt(bytes.NewReader(snapshotOf(t, want)), 7, 3) },
 	} {
 		disk := newDisk()
 		s := openOn(t, disk.open)
@@ -57,7 +57,7 @@ func powerCutOnDisk(t *testing.T, newDisk func() testDisk) {
 			t.Errorf("after %s the store has entry %d of term %d: %v", name, index, term, err)
 		}
 		if s.Hash() != want.Hash() || s.Size() == 0 {
-			t.Errorf("after %s the store has %s, in %d bytes", name, dump(t, s.Store, 0), s.Size())
+			t.Errorf("after %s the store has %s, in %d bytes", name, dump(t, s, 0), s.Size())
 		}
 		s.Close()
 	}

@@ -36,11 +36,12 @@ type UnreadValue struct {
 
 // follower implements Follower. It pins its revision, so that trim does not free unread changes.
 type follower struct {
-	s    *Store
-	at   int64  // the revision up to which it has read
-	keys *index // identifies the state that it has read; a Restore replaces the index
+	s  *Store
+	at int64 // the revision up to which it has read
 
-	history History
+	// The store's values when it was at that revision.
+	restores   int
+	newHistory NewHistoryStatus
 }
 
 // Follow returns a Follower that starts after the store's current revision.
@@ -48,7 +49,7 @@ func (s *Store) Follow() Follower {
 	v := s.begin()
 	defer v.end()
 	s.pins.add(v.current)
-	return &follower{s, v.current, v.keys, s.History()}
+	return &follower{s, v.current, s.restores, s.NewHistoryStatus()}
 }
 
 func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
@@ -56,19 +57,15 @@ func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 		return f.advance(nil)
 	}
 	return f.advance(func(v *view, q eventQuery) {
-		v.events(q, previous, func(e *Event) bool { visit(e); return true })
+		v.backend.events(v, q, previous, func(e *Event, _ int) bool { visit(e); return true })
 	})
 }
 
 func (f *follower) NextLazily(previous Previous, visit func(e *Event, unread int)) (
 	revision int64, values PinnedValues, err error) {
 	revision, err = f.advance(func(v *view, q eventQuery) {
-		if v.disk == nil {
-			v.events(q, previous, func(e *Event) bool { visit(e, 0); return true })
-			return
-		}
 		q.isLazy = true
-		v.disk.events(v, q, previous, func(e *Event, unread int) bool {
+		v.backend.events(v, q, previous, func(e *Event, unread int) bool {
 			if unread > 0 && values == nil {
 				//mutant:replace f.at v.current kv-unread-values-pinned-too-late
 				values = pinValues(v, f.at)
@@ -82,20 +79,20 @@ func (f *follower) NextLazily(previous Previous, visit func(e *Event, unread int
 
 // advance moves to the store's revision. Unless read is nil, it first calls read for the changes up to there.
 func (f *follower) advance(read func(*view, eventQuery)) (int64, error) {
-	v := f.s.begin()
-	defer v.end()
-	if v.current == f.at {
+	if current, _ := f.s.Revision(); current == f.at { // without the lock, for which it could wait behind Apply
 		return f.at, nil
 	}
+	v := f.s.begin()
+	defer v.end()
 	var err error
 	unread := eventQuery{from: f.at + 1, to: v.current, compacted: -1}
-	history := f.s.History()
+	restores, newHistory := f.s.restores, f.s.NewHistoryStatus() // before read releases the lock
 	switch {
 	case read == nil:
 	//mutant:false watch-outlives-its-history
-	case history != f.history: // a watcher may have seen writes that are lost
+	case newHistory != f.newHistory: // a watcher may have seen writes that are lost
 		err = ErrCompacted
-	case f.keys == v.keys:
+	case restores == f.restores:
 		read(&v, unread)
 	case f.at+1 < v.compacted:
 		err = ErrCompacted
@@ -105,9 +102,8 @@ func (f *follower) advance(read func(*view, eventQuery)) (int64, error) {
 	}
 	f.s.pins.add(v.current)
 	f.s.pins.remove(f.at)
-	if f.at, f.keys, f.history = v.current, v.keys, history; v.disk != nil {
-		v.disk.backlog.followed.Store(f.at)
-	}
+	f.at, f.restores, f.newHistory = v.current, restores, newHistory
+	v.backend.backlog.followed.Store(f.at)
 	return f.at, cmp.Or(err, v.err)
 }
 
@@ -116,7 +112,7 @@ type pinnedValues struct{ view view }
 
 // pinValues pins the versions of a view's disk that are visible from a revision on. That revision is already pinned.
 func pinValues(v *view, revision int64) *pinnedValues {
-	p := &pinnedValues{view{s: v.s, disk: v.disk, revisions: revisions{v.current, revision}}}
+	p := &pinnedValues{view{s: v.s, backend: v.backend, revisions: revisions{v.current, revision}}}
 	p.view.pin()
 	return p
 }
@@ -125,10 +121,10 @@ func (p *pinnedValues) Close() { p.view.unpin() }
 
 // Read takes no lock of the store. The versions are written, or they would have been in the tail.
 func (p *pinnedValues) Read(values []UnreadValue) error {
-	if !p.view.held || p.view.disk.closing.Load() {
+	if !p.view.held || p.view.backend.closing.Load() {
 		return errClosed
 	}
-	err := readFrom(p.view.disk.disk, func(r DiskReader) error {
+	err := readFrom(p.view.backend.disk, func(r DiskReader) error {
 		for _, v := range values {
 			found, _, err := r.Find(v.Key, v.Version.ModRevision, true)
 			if err != nil {
@@ -142,7 +138,7 @@ func (p *pinnedValues) Read(values []UnreadValue) error {
 		return nil
 	})
 	if err != nil {
-		return p.view.disk.failRead(err)
+		return p.view.backend.failRead(err)
 	}
 	return nil
 }

@@ -1,11 +1,9 @@
 package kv
 
 import (
-	"cmp"
 	"encoding/binary"
 	"hash"
 	"hash/crc32"
-	"slices"
 
 	"github.com/balsa-raft/balsa/internal/store/keyvalue"
 )
@@ -18,17 +16,9 @@ type HashKVResponse struct {
 	Revision        int64 // the store's current revision
 }
 
-// hashedVersion is a version that is input to a hash.
-type hashedVersion struct {
-	key string
-	version
-	kept bool // a compaction at the hashed revision would keep it
-}
-
 // HashKV hashes the keys' history up to a revision, 0 for the latest, exactly as etcd's HashKV does. Two members, or a
 // Balsa member and an etcd member, have the same hash if they have the same history up to that revision and the same
-// last compaction. HashKV reads all versions, and an in-memory store allocates memory for each. Its errors are
-// ErrCompacted and ErrFutureRevision.
+// last compaction. HashKV reads all versions. Its errors are ErrCompacted and ErrFutureRevision.
 func (s *Store) HashKV(revision int64) (HashKVResponse, error) {
 	v := s.begin()
 	defer v.end()
@@ -44,19 +34,8 @@ func (v *view) hashKV(revision int64) (HashKVResponse, error) {
 	}
 	sum := historySum{compacted: v.compacted}
 	sum.write([]byte("key"))
-	if v.disk != nil {
-		if err := v.disk.hash(v, revision, &sum); err != nil {
-			return HashKVResponse{}, err
-		}
-	} else {
-		versions, anyKept := v.history(revision)
-		slices.SortFunc(versions, func(a, b hashedVersion) int {
-			return cmp.Or(cmp.Compare(a.mod, b.mod), cmp.Compare(a.sub, b.sub))
-		})
-		sum.anyKept = anyKept
-		for i := range versions {
-			sum.add(&versions[i])
-		}
+	if err := v.backend.hash(v, revision, &sum); err != nil {
+		return HashKVResponse{}, err
 	}
 	return HashKVResponse{
 		Hash: sum.crc, HashRevision: revision, CompactRevision: v.compacted, Revision: v.current,
@@ -73,14 +52,7 @@ type historySum struct {
 
 func (s *historySum) write(b []byte) { s.crc = crc32.Update(s.crc, castagnoli, b) }
 
-func (s *historySum) add(h *hashedVersion) {
-	if v := h.stored(); s.includes(&v, h.kept) {
-		s.buf = appendHashed(s.buf[:0], h.key, &v)
-		s.write(s.buf)
-	}
-}
-
-// includes reports whether a version is hashed. kept is as in hashedVersion.
+// includes reports whether a version is hashed. kept says that a compaction at the hashed revision would keep it.
 func (s *historySum) includes(v *Stored, kept bool) bool {
 	// Up to the last compaction, etcd leaves out what a compaction at the hashed revision would remove, unless that
 	// would remove everything.
@@ -92,25 +64,8 @@ func (s *historySum) includes(v *Stored, kept bool) bool {
 	return v.ModRevision != s.compacted || v.Version.Version > 0
 }
 
-// history collects the versions up to a revision, except those that the last compaction made obsolete, whether they are
-// freed or not. It reports whether a compaction at that revision would keep any of them.
-func (v *view) history(revision int64) (versions []hashedVersion, anyKept bool) {
-	v.chains("", func(c *chain) bool {
-		now := c.at(revision)
-		for ver := range c.from(c.firstKept(v.compacted)) {
-			if ver.mod > revision {
-				break
-			}
-			versions = append(versions, hashedVersion{key: c.key, version: *ver, kept: ver == now})
-			anyKept = anyKept || ver == now
-		}
-		return true
-	})
-	return versions, anyKept
-}
-
 // appendHashed appends what etcd hashes of a version: its revision, and the protocol buffer of the key and value.
-func appendHashed[K string | []byte](b []byte, key K, v *Stored) []byte {
+func appendHashed(b, key []byte, v *Stored) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(v.ModRevision))
 	b = append(b, '_')
 	b = binary.BigEndian.AppendUint64(b, uint64(v.Sub))

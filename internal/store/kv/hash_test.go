@@ -58,7 +58,7 @@ func TestHashKVIsEtcds(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			s := New()
+			s := newStore()
 			var from int64
 			for i, want := range test.want {
 				count := int64(71)
@@ -87,7 +87,7 @@ func TestHashKVIsEtcds(t *testing.T) {
 // TestHashKVAfterTheLastDelete compares with what an etcd 3.7.3 returned, which leaves out a delete at the last
 // compaction.
 func TestHashKVAfterTheLastDelete(t *testing.T) {
-	s := New()
+	s := newStore()
 	remove := func(key string) Command { return Command{DeleteRange: &DeleteRangeRequest{Key: []byte(key)}} }
 	mustApply(s, put("a", "1"))
 	mustApply(s, remove("a"))

@@ -15,7 +15,7 @@ import (
 func TestApplyDuringABacklogWrite(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
 	s := openBulk(t, d, 0)
-	backlog := &s.disk.backlog
+	backlog := &s.backend.backlog
 	putKeys(s, "k", 3, 1)
 	writes := backlog.writes.Load()
 	check := func(when string) {
@@ -31,8 +31,8 @@ func TestApplyDuringABacklogWrite(t *testing.T) {
 		writes++
 		return nil
 	}
-	if err := s.Sync(); err != nil || d.durable.Current != 4 {
-		t.Fatalf("synced revision %d: %v", d.durable.Current, err)
+	if err := s.Sync(); err != nil || d.AfterCrash().State().Current != 4 {
+		t.Fatalf("synced revision %d: %v", d.AfterCrash().State().Current, err)
 	}
 	check("after it")
 }
@@ -41,21 +41,21 @@ func TestApplyDuringABacklogWrite(t *testing.T) {
 func TestWriteIsCountedBeforeEviction(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
 	s := openBulk(t, d, 0)
-	backlog := &s.disk.backlog
+	backlog := &s.backend.backlog
 	putKeys(s, "k", 3, 1)
 	writes := backlog.writes.Load()
 	d.beforeCommit = func() error {
 		d.beforeCommit = nil
-		s.disk.recent.mu.Lock()
+		s.backend.recent.mu.Lock()
 		return nil
 	}
 	done := make(chan error)
-	go func() { done <- s.disk.writeBacklog() }()
+	go func() { done <- s.backend.writeBacklog() }()
 	for start := time.Now(); backlog.written.Load() < 4 && time.Since(start) < time.Minute; {
 		runtime.Gosched()
 	}
 	isCounted := backlog.writes.Load() > writes
-	s.disk.recent.mu.Unlock()
+	s.backend.recent.mu.Unlock()
 	if err := <-done; err != nil || !isCounted {
 		t.Errorf("counted: %v, %v", isCounted, err)
 	}
@@ -65,8 +65,8 @@ func TestWriteIsCountedBeforeEviction(t *testing.T) {
 func TestBacklogStaysUntilItsWriteStarts(t *testing.T) {
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, 0)
 	putKeys(s, "k", 3, 1)
-	pause.AtLock(t, &s.disk.backlog.writing, func() { s.disk.writeBacklog() }, func() {
-		if s.disk.backlog.bytes == 0 {
+	pause.AtLock(t, &s.backend.backlog.writing, func() { s.backend.writeBacklog() }, func() {
+		if s.backend.backlog.bytes == 0 {
 			t.Error("the backlog is empty")
 		}
 	})
@@ -87,8 +87,8 @@ func TestPinnedCountOmitsLaterKeys(t *testing.T) {
 func TestKeyAddedDuringARenewersCheck(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk()}
 	s, errDenied := openBulk(t, d, 0), errors.New("denied")
-	mustApply(s.Store, grant(1, 5))
-	mustApply(s.Store, putLeased(1, "a"))
+	mustApply(s, grant(1, 5))
+	mustApply(s, putLeased(1, "a"))
 	checkWriter := func(check func() error) error { return s.CheckWriter(1, "user", 1, check) }
 	expectDenied := func(when string) {
 		if err := checkWriter(func() error { return errDenied }); err != errDenied {
@@ -96,7 +96,7 @@ func TestKeyAddedDuringARenewersCheck(t *testing.T) {
 		}
 	}
 	checkWriter(func() error {
-		mustApply(s.Store, putLeased(1, "b"))
+		mustApply(s, putLeased(1, "b"))
 		return nil
 	})
 	expectDenied("during the check")
@@ -104,7 +104,7 @@ func TestKeyAddedDuringARenewersCheck(t *testing.T) {
 		d.beforeCommit = nil
 		return checkWriter(func() error { return nil })
 	}
-	mustApply(s.Store, putLeased(1, "c"))
+	mustApply(s, putLeased(1, "c"))
 	expectDenied("before the check, and became visible after it")
 }
 
@@ -122,7 +122,7 @@ func TestCompactionBetweenTheLoads(t *testing.T) {
 
 // TestRevisionDuringCompactions is a stress test: nothing can pause makeVisible between its two stores.
 func TestRevisionDuringCompactions(t *testing.T) {
-	s := New()
+	s := newStore()
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -9,33 +9,47 @@ type Weight struct {
 }
 
 // Weigh calls visit with the size of each key in [from, end), in key order. An empty end means no upper bound. It
-// visits at most limit keys, and returns the key to continue from, or "" if none is left. visit must be quick and must
-// not call the store, because it blocks writes.
+// visits at most limit keys, and returns the key to continue from, or "" if none is left. A disk reader is open while
+// visit runs, so visit must be quick.
 func (s *Store) Weigh(from, end string, limit int, visit func(Weight)) (next string) {
 	v := s.begin()
 	defer v.end()
-	if v.disk != nil {
-		return v.disk.weigh(&v, from, end, limit, visit)
+	var w Weight
+	var latest Stored
+	flush := func() {
+		if w.Key == "" {
+			return
+		}
+		if w.Deleted = latest.Version.Version == 0; w.Deleted {
+			w.Old = w.Bytes
+		} else {
+			w.Old = w.Bytes - latest.Bytes(len(w.Key))
+		}
+		visit(w)
 	}
-	v.chains(from, func(c *chain) bool {
-		if end != "" && c.key >= end {
-			return false
-		}
-		if limit--; limit < 0 {
-			next = c.key
-			return false
-		}
-		visit(c.weight())
-		return true
+	v.backend.read(&v, v.current, func(r DiskReader) error {
+		return r.Versions(0, from, 0, 0, false, func(key []byte, s *Stored) bool {
+			if s.ModRevision > v.current {
+				return end == "" || string(key) < end
+			}
+			if string(key) != w.Key {
+				flush()
+				w = Weight{}
+				if end != "" && string(key) >= end {
+					return false
+				}
+				if limit--; limit < 0 {
+					next = string(key)
+					return false
+				}
+				w.Key = string(key)
+			}
+			w.Bytes += s.Bytes(len(key))
+			latest = *s
+			latest.Value = nil
+			return true
+		})
 	})
+	flush()
 	return next
-}
-
-func (c *chain) weight() Weight {
-	w := Weight{Key: c.key, Old: c.older.bytes, Deleted: c.latest.tombstone()}
-	w.Bytes = chainBytes + int64(len(c.key)) + c.latest.bytes() + w.Old
-	if w.Deleted {
-		w.Old = w.Bytes
-	}
-	return w
 }

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
-	"unsafe"
 )
 
 // TestWeigh: the weights of all keys add up to the store's size, for any page size.
 func TestWeigh(t *testing.T) {
-	s := New()
+	const overhead = storedBytes + 6 // of a version, with its key
+	s := newStore()
 	for i := range 1000 {
 		applyOne(s, Command{Put: &PutRequest{Key: b(fmt.Sprintf("/k/%03d", i)), Value: make([]byte, i)}})
 	}
@@ -31,10 +31,9 @@ func TestWeigh(t *testing.T) {
 				most, len(got), size, steps, s.Size())
 		}
 		for i, want := range map[int]Weight{
-			7: {Key: "/k/007", Bytes: chainBytes + 6 + 2*versionBytes + 50 + 7, Old: versionBytes + 7},
-			10: {Key: "/k/010", Bytes: chainBytes + 6 + 2*versionBytes + 10,
-				Old: chainBytes + 6 + 2*versionBytes + 10, Deleted: true},
-			11: {Key: "/k/011", Bytes: chainBytes + 6 + versionBytes + 11},
+			7:  {Key: "/k/007", Bytes: 2*overhead + 50 + 7, Old: overhead + 7},
+			10: {Key: "/k/010", Bytes: 2*overhead + 10, Old: 2*overhead + 10, Deleted: true},
+			11: {Key: "/k/011", Bytes: overhead + 11},
 		} {
 			if !reflect.DeepEqual(got[i], want) {
 				t.Errorf("%+v, want %+v", got[i], want)
@@ -45,13 +44,5 @@ func TestWeigh(t *testing.T) {
 	s.Weigh("/k/100", "/k/103", 100, func(w Weight) { some = append(some, w.Key) })
 	if fmt.Sprint(some) != "[/k/100 /k/101 /k/102]" {
 		t.Errorf("a range has %v", some)
-	}
-}
-
-// TestChainIsSmall: there is one chain per key. Go's size classes are 112 bytes and then 128, so a chain must fit in
-// 112.
-func TestChainIsSmall(t *testing.T) {
-	if size := unsafe.Sizeof(chain{}); size > 112 {
-		t.Errorf("a chain takes %d bytes", size)
 	}
 }

@@ -11,40 +11,31 @@ import (
 // leaseTTLMax is etcd's maximum lease TTL, in seconds.
 const leaseTTLMax = 9_000_000_000
 
-// leases is the store's lease state: the leases, their attached keys, and the primary lessor. It does not include the
-// remaining TTLs. The log has no clock, so the primary lessor tracks them, and revokes a lease when it expires.
+// leases is the store's lease state: the leases and the primary lessor. The disk has an index of their keys. The
+// remaining TTLs are not part of it: the log has no clock, so the primary lessor tracks them, and revokes a lease when
+// it expires.
 type leases struct {
 	leaseTable
-	byID     map[int64]*lease
-	peak     int           // the largest size of byID
-	detached []detachedKey // keys that the command being applied has detached from their leases
+	byID map[int64]*lease
+	peak int // the largest size of byID
 }
 
-// leaseTable is the part of leases that snapshots contain. The rest is derived from it and from the keys' versions.
+// leaseTable is the part of leases that snapshots contain. The rest is derived from it.
 type leaseTable struct {
 	granted uint64 // number of grants so far, which is also the last grant's sequence number
 	lessor  Keeper
 	byGrant *btree.Map[uint64, *lease]
 }
 
-// lease is a lease with its keys.
+// lease is a lease, with the caches of the permission checks for its keys.
 type lease struct {
-	Lease // immutable
-	// Invariant: keys contains every key that is attached at the latest revision. It may also contain keys that the
-	// command being applied has attached or detached: see LeaseKeys.
-	keys   btree.Map[string, *chain]
+	Lease               // immutable
 	writer *leaseWriter // nil: no permission check is cached
-	// changed is the last revision at which a key may have been attached or detached. Only an on-disk store uses it.
+	// changed is the last revision at which a key may have been attached or detached.
 	changed atomic.Int64
 	renewer atomic.Pointer[leaseRenewer]
 	// startedEmpty is false for a lease that was loaded, which can have keys although changed is 0.
 	startedEmpty bool
-}
-
-// detachedKey is a key that has been detached from a lease.
-type detachedKey struct {
-	lease int64
-	chain *chain
 }
 
 func newLeases() leases {
@@ -67,41 +58,12 @@ func (l *leases) remove(revoked *lease) {
 	}
 }
 
-// move detaches a key from one lease and attaches it to another. 0 means no lease.
-func (l *leases) move(c *chain, from, to int64) {
-	if to != 0 {
-		l.byID[to].keys.Set(c.key, c)
-	}
-	if from != 0 {
-		l.detached = append(l.detached, detachedKey{from, c})
-	}
-}
-
 // copy returns a copy-on-write clone. The caller must hold the write lock, because cloning a B-tree marks the original
 // as shared.
 func (t *leaseTable) copy() leaseTable {
 	c := *t
 	c.byGrant = t.byGrant.Copy()
 	return c
-}
-
-// removeDetached removes the keys that the last command has detached from their leases. That command is now visible, so
-// readers no longer look for the keys there.
-func (s *Store) removeDetached() {
-	detached := s.leases.detached
-	for i, k := range detached {
-		// The key may have been reattached, and the lease may have been revoked.
-		if l := s.leases.byID[k.lease]; l != nil && k.chain.latest.lease != k.lease {
-			l.keys.Delete(k.chain.key)
-		}
-		if i%scanChunk == scanChunk-1 {
-			s.yield()
-		}
-	}
-	clear(detached)
-	if s.leases.detached = detached[:0]; cap(detached) > scanChunk {
-		s.leases.detached = nil
-	}
 }
 
 // grantLease applies a LeaseGrantRequest that has passed Check.
@@ -117,8 +79,8 @@ func (s *Store) grantLease(r *LeaseGrantRequest) (*LeaseGrantResponse, error) {
 	return &LeaseGrantResponse{Revision: s.current}, nil
 }
 
-// revokeLease applies a LeaseRevokeRequest. It removes the lease after its last key, without releasing the lock in
-// between. So readers see the lease with all its keys, or not at all.
+// revokeLease applies a LeaseRevokeRequest. Readers see the lease with all its keys until the commit, and then
+// neither.
 func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) {
 	leases := &v.s.leases
 	//mutant:false kv-lease-revoked-by-a-stale-lessor
@@ -133,35 +95,39 @@ func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) 
 	if l == nil || r.Grant != 0 && r.Grant != l.Grant {
 		return nil, ErrLeaseNotFound
 	}
-	deleted := 0
-	v.attached(l, func(c *chain) {
-		deleted++
-		v.record(c, version{})
-	})
-	v.s.counters.deletes.Add(uint64(deleted))
+	v.s.counters.deletes.Add(uint64(v.deleteAttached(l.ID)))
 	leases.remove(l)
 	v.s.digester.lease(l)
-	if v.disk != nil {
-		v.disk.visible.retainRevoked(l)
-	}
+	v.backend.visible.retainRevoked(l)
 	v.s.markLease(l.Grant)
 	return &LeaseRevokeResponse{Revision: v.current}, nil
 }
 
-// attached calls visit with the keys attached to a lease, in order, as the command being applied sees them.
-func (v *view) attached(l *lease, visit func(*chain)) {
-	if v.disk != nil {
-		v.disk.attached(v, l.ID, visit)
-		return
-	}
-	visited := 0
-	l.keys.Scan(func(_ string, c *chain) bool {
-		if visited++; visited%scanChunk == 0 {
-			v.pause()
+// deleteAttached deletes the keys of a lease, in order, and returns their number. The disk's lease index has them all,
+// because the earlier commands are committed: see readsRanges.
+func (v *view) deleteAttached(lease int64) (deleted int) {
+	d := v.backend
+	for from, more := "", true; more && v.err == nil; {
+		var keys []string
+		more = false
+		d.read(v, v.current, func(r DiskReader) error {
+			bytes := 0
+			return r.Leased(lease, from, func(key []byte) bool {
+				if len(keys) == scanChunk || bytes >= scanBytesMax {
+					from, more = string(key), true
+					return false
+				}
+				keys, bytes = append(keys, string(key)), bytes+len(key)
+				return true
+			})
+		})
+		for _, key := range keys {
+			before := d.find(v, key, v.s.current+1, false)
+			v.record(key, &before, version{})
 		}
-		visit(c)
-		return true
-	})
+		deleted += len(keys)
+	}
+	return deleted
 }
 
 // setLessor applies a KeepLeasesRequest that has passed Check.
@@ -207,13 +173,9 @@ func (s *Store) LeasesAfter(grant uint64, n int) []Lease {
 func (s *Store) CountLeaseKeys(id int64) (n int64) {
 	v := s.begin()
 	defer v.end()
-	if v.disk != nil {
-		v.disk.read(&v, v.current, func(r DiskReader) error {
-			return r.Leased(id, "", func([]byte) bool { n++; return true })
-		})
-	} else if l := s.leases.byID[id]; l != nil {
-		n = int64(l.keys.Len())
-	}
+	v.backend.read(&v, v.current, func(r DiskReader) error {
+		return r.Leased(id, "", func([]byte) bool { n++; return true })
+	})
 	return n
 }
 
@@ -244,30 +206,13 @@ func (s *Store) LeaseKeysContext(ctx context.Context, id int64) (found [][]byte,
 }
 
 // VisitLeaseKeys calls visit with the keys that LeaseKeys returns, until visit returns false. It keeps none of them in
-// memory. The store's lock may be held while visit runs, so visit must be quick, and must not call the store.
+// memory. A disk reader is open while visit runs, so visit must be quick, and must not call the store.
 func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
-	var keys btree.Map[string, *chain]
-	var l *lease
-	v := s.beginExclusive(func() {
-		if l = s.visibleLease(id); l != nil {
-			keys = *l.keys.Copy()
-		}
-	})
+	v := s.begin()
 	defer v.end()
-	if v.disk != nil && l != nil {
-		v.disk.leaseKeys(&v, l, visit)
-		return
+	if l := s.visibleLease(id); l != nil {
+		v.backend.leaseKeys(&v, l, visit)
 	}
-	visited := 0
-	keys.Scan(func(_ string, c *chain) bool {
-		if visited++; visited%scanChunk == 0 {
-			v.pause()
-		}
-		if ver := c.at(v.current); ver != nil && ver.lease == id {
-			return visit(c.key)
-		}
-		return true
-	})
 }
 
 // Keeper returns the primary lessor. It is zero if there has never been one.

@@ -38,7 +38,7 @@ func (s *state) usableLease(id int64) *lease {
 	l := s.leases.byID[id]
 	// Below level 4, earlier releases have accepted such a lease, and their log must have the same effect.
 	//mutant:false 3 kv-ended-lease-gets-a-key
-	if l != nil && s.history != nil && l.Grant <= s.leases.lastEnded() {
+	if l != nil && s.newHistory != nil && l.Grant <= s.leases.lastEnded() {
 		return nil
 	}
 	return l

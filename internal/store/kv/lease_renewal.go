@@ -32,15 +32,14 @@ func (s *Store) CheckWriter(id int64, user string, authRevision uint64, check fu
 	s.mu.RLock()
 	//mutant:replace s.visible.current s.current kv-renewer-cached-at-an-invisible-revision
 	l, at := s.visibleLease(id), s.visible.current
-	isCacheable := l != nil && s.disk != nil // in memory, lease.changed is not maintained
-	isKnown := isCacheable && l.isWritableBy(writer, at)
+	isKnown := l != nil && l.isWritableBy(writer, at)
 	s.mu.RUnlock()
 	if isKnown {
 		return nil
 	}
 	err := check()
 	//mutant:true 1 kv-denied-renewer-cached
-	if err == nil && isCacheable {
+	if err == nil && l != nil {
 		//mutant:replace at s.visibleCurrent.Load() kv-renewer-cached-at-a-later-revision
 		l.renewer.Store(&leaseRenewer{writer, at})
 	}

@@ -26,7 +26,7 @@ func (t *leaseTable) append(b []byte) []byte {
 }
 
 // leaseTable reads the leases block.
-func (l *loader) leaseTable(d *decoder) {
+func (l *snapshotLoader) leaseTable(d *decoder) {
 	t := &l.leases
 	t.granted, t.lessor = d.uvarint(), Keeper{Member: d.uvarint(), Token: d.uvarint()}
 	switch {
@@ -46,7 +46,8 @@ func (l *loader) leaseTable(d *decoder) {
 		case d.err != nil:
 			return
 		case step == 0 || step > t.granted-last:
-			d.fail("lease %d is %d grants after grant %d of %d", id, step, last, t.granted)
+			d.fail("lease %d has an invalid sequence number: %d after that of the previous lease, %d, "+
+				"with %d leases ever granted", id, step, last, t.granted)
 			return
 		case id == 0 || t.byID[id] != nil || ttl == 0 || ttl > leaseTTLMax:
 			d.fail("lease %d of %d seconds is out of range or duplicated", id, ttl)
@@ -57,21 +58,17 @@ func (l *loader) leaseTable(d *decoder) {
 	}
 }
 
-// attach attaches l.chain to the lease of v, if v is its last version. An older version may refer to a revoked lease.
-func (l *loader) attach(d *decoder, v *version, last bool) {
-	if v.lease == 0 {
-		return
-	}
-	attached := l.leases.byID[v.lease]
+// checkLease checks the lease of a version of l.key. Only a version that is not the last may refer to a revoked lease.
+func (l *snapshotLoader) checkLease(d *decoder, v *version, last bool) {
 	switch {
-	case attached == nil && last:
-		d.fail("%q is attached to lease %d, which does not exist", l.chain.key, v.lease)
-	case attached == nil:
+	case v.lease == 0 || l.leases.byID[v.lease] != nil:
+	case last:
+		d.fail("key %q is attached to lease %d, which does not exist", l.key, v.lease)
+	default:
 		l.missingLeases[v.lease] = struct{}{}
 		if revoked := l.leases.granted - uint64(l.leases.byGrant.Len()); uint64(len(l.missingLeases)) > revoked {
-			d.fail("a version of %q refers to invalid lease %d: only %d were revoked", l.chain.key, v.lease, revoked)
+			d.fail("an old version of key %q refers to lease %d, which was never granted: only %d leases were revoked",
+				l.key, v.lease, revoked)
 		}
-	case last && l.disk == nil:
-		attached.keys.Load(l.chain.key, l.chain)
 	}
 }

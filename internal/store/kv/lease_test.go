@@ -123,28 +123,28 @@ func TestLeases(t *testing.T) {
 // leasesWellFormed checks that each lease has exactly the keys whose latest version is attached to it.
 func leasesWellFormed(t *testing.T, s *Store) {
 	t.Helper()
-	attached := map[int64]int{}
-	s.keys.ascend("", func(c *chain) bool {
-		if id := c.latest.lease; id != 0 {
-			attached[id]++
-			if l := s.leases.byID[id]; l == nil {
-				t.Fatalf("%q is attached to lease %d, which does not exist", c.key, id)
-			} else if found, _ := l.keys.Get(c.key); found != c {
-				t.Fatalf("lease %d does not have %q", id, c.key)
-			}
+	all, err := s.Range(RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, KeysOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	attached := map[int64][][]byte{}
+	for _, kv := range all.KVs {
+		attached[kv.Lease] = append(attached[kv.Lease], kv.Key)
+		if kv.Lease != 0 && s.leases.byID[kv.Lease] == nil {
+			t.Fatalf("%q is attached to lease %d, which does not exist", kv.Key, kv.Lease)
 		}
-		return true
-	})
+	}
 	s.leases.byGrant.Scan(func(grant uint64, l *lease) bool {
-		if l.keys.Len() != attached[l.ID] || grant != l.Grant || grant > s.leases.granted || s.leases.byID[l.ID] != l {
-			t.Fatalf("lease %v has %d keys, %d are attached to it; %d were granted",
-				l.Lease, l.keys.Len(), attached[l.ID], s.leases.granted)
+		keys := s.LeaseKeys(l.ID)
+		if !slices.EqualFunc(keys, attached[l.ID], bytes.Equal) || grant != l.Grant || grant > s.leases.granted ||
+			s.leases.byID[l.ID] != l {
+			t.Fatalf("lease %v has the keys %q, %q are attached to it; %d were granted",
+				l.Lease, keys, attached[l.ID], s.leases.granted)
 		}
 		return true
 	})
-	if len(s.leases.byID) != s.leases.byGrant.Len() || len(s.leases.detached) > 0 {
-		t.Fatalf("%d leases by id, %d by grant; %d keys are still in detached",
-			len(s.leases.byID), s.leases.byGrant.Len(), len(s.leases.detached))
+	if len(s.leases.byID) != s.leases.byGrant.Len() {
+		t.Fatalf("%d leases by id, %d by grant", len(s.leases.byID), s.leases.byGrant.Len())
 	}
 }
 
@@ -171,9 +171,9 @@ func TestLeasesAfter(t *testing.T) {
 // revocation releases the lock in its middle.
 func TestLeaseKeysDuringApply(t *testing.T) { eachStoreFor(t, 20, leaseKeysDuringApply) }
 
-func TestLeaseKeysDuringApplyOnDisk(t *testing.T) {
+func TestLeaseKeysDuringApplyLong(t *testing.T) {
 	long.Test(t)
-	leaseKeysDuringApply(t, openEmpty(t, pebbleDisk, 1<<20).Store, 20)
+	leaseKeysDuringApply(t, openEmpty(t, pebbleDisk, 1<<20), 20)
 }
 
 func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
@@ -189,7 +189,7 @@ func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 			}
 		})
 	}
-	// This reader is separate, because LeaseKeys waits for the write lock, which a revocation need not hand over.
+	// This reader is separate, because LeaseKeys is mostly on the disk, and could miss the middle of a revocation.
 	running.Go(func() {
 		for !done.Load() && !t.Failed() {
 			s.mu.RLock()
@@ -233,18 +233,16 @@ func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 func BenchmarkLeases(b *testing.B) {
 	for _, keys := range []int{1, 100_000} {
 		b.Run(fmt.Sprintf("keys=%d", keys), func(b *testing.B) {
-			s := New()
-			s.mu.Lock() // as Apply does
-			defer s.mu.Unlock()
+			s := newStore()
 			b.ReportAllocs()
 			for i := 0; i < b.N; i += keys {
-				s.apply(grant(int64(i+1), 60))
+				applyOne(s, grant(int64(i+1), 60))
 				for j := range keys {
-					s.apply(Command{Put: &PutRequest{Key: benchKey(i + j), Lease: int64(i + 1)}})
+					applyOne(s, Command{Put: &PutRequest{Key: benchKey(i + j), Lease: int64(i + 1)}})
 				}
 			}
 			for i := 0; i < b.N; i += keys {
-				s.apply(revoke(int64(i + 1)))
+				applyOne(s, revoke(int64(i+1)))
 			}
 		})
 	}

@@ -8,7 +8,7 @@ const LevelMax = 4
 // restore or a recovery. It never decreases, so members cannot be downgraded to a release that supports only a lower
 // level.
 func (s *Store) Level() int {
-	if s.visibleHistory.Load() != nil {
+	if s.visibleNewHistory.Load() != nil {
 		return 4
 	}
 	if s.visibleAuth.Load() != nil {

@@ -24,9 +24,9 @@ func TestLevel(t *testing.T) {
 	}, {
 		{disarm(AlarmNoSpace, 1), 2}, // a no-op, but it is in the log
 	}} {
-		s := New()
+		s := newStore()
 		for _, step := range steps {
-			s.apply(step.command)
+			applyOne(s, step.command)
 			if got := s.Level(); got != step.want {
 				t.Errorf("after %+v: level %d, want %d", step.command, got, step.want)
 			}
@@ -44,24 +44,24 @@ func TestLevel(t *testing.T) {
 // the disk, and stays when the store is restored as a new cluster.
 func TestLevelOfPublish(t *testing.T) {
 	command := Command{Publish: &MemberAttributes{ID: 1, Name: "m"}, Caller: &auth.Caller{}}
-	onDisk := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"))))
-	defer onDisk.Close()
-	mustApply(onDisk.Store, command)
-	reopened, err := Open(onDisk.disk.disk, 1<<20)
+	used := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"))))
+	defer used.Close()
+	mustApply(used, command)
+	reopened, err := Open(used.backend.disk, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
-	detached := restored(t, snapshotOf(t, onDisk.Store))
+	detached := restored(t, snapshotOf(t, used))
 	detached.Detach()
 	for name, s := range map[string]*Store{
-		"in memory": storeOf(command), "reopened": reopened.Store, "detached": restored(t, snapshotOf(t, detached)),
-		"sent to a disk": openStore(t, simpleDisk, snapshotOf(t, storeOf(command))).Store,
+		"applied": storeOf(command), "reopened": reopened, "detached": restored(t, snapshotOf(t, detached)),
+		"restored": openStore(t, simpleDisk, snapshotOf(t, storeOf(command))),
 	} {
 		if s.Level() != 3 || command.Level() != 3 {
 			t.Errorf("%s: level %d after a command of level %d", name, s.Level(), command.Level())
 		}
 	}
-	if _, alone := onDisk.KeepsAlone(); !alone {
+	if _, alone := used.KeepsAlone(); !alone {
 		t.Error("the store still wants full snapshots")
 	}
 }

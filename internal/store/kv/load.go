@@ -4,28 +4,49 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/extsort"
 )
 
-// Loader builds a Store from a history in revision order, as Revisions.Each and etcd provide it. Add the leases and the
-// users first, and then the changes.
+// Loader builds a Store on an empty disk from a history in revision order, as Revisions.Each and etcd provide it. Add
+// the leases and the users first, and then the changes. End with Store, or with Abort.
 //
-// The Loader accepts only a history that commands could have produced, and its errors describe the inconsistency. It
-// must not be used after an error.
+// The Loader accepts only a history that commands could have produced. Up to the compaction revision it may have gaps,
+// because the source may have freed any obsolete version. After that revision it must be complete:
+//   - Each revision has changes, with the sub-revisions 0, 1, 2 and so on.
+//   - A put continues its key's version number and create revision, or starts them if the key does not exist.
+//   - A delete has no value and no lease, and its key exists.
+//
+// For example, with a compaction at revision 5, this history is valid:
+//
+//	revision 3  put a, version 2, created at 2  (revisions 2, 4 and 5 are compacted away)
+//	revision 6  put a, version 3, created at 2
+//	revision 7  delete a
+//
+// Without revision 6 it is not. An error describes the inconsistency. After one, only Abort may be called.
 type Loader struct {
-	state
-	last          position           // of the last change
-	missingLeases map[int64]struct{} // leases that versions refer to, but that do not exist
-	target        *diskTarget        // nil: the store is built in memory
+	state // after the last change; it has no backend
+
+	last position // of the last change; the next one must come after it
+	// missingLeases has the leases that versions refer to, but that were not added. Store recreates those that still
+	// have keys, and counts the others as revoked.
+	missingLeases map[int64]struct{}
+	target        *diskTarget // writes the versions, and finds each one's predecessor
 }
 
-// NewLoader returns a loader of a history whose last compaction was at a revision, or -1 if there was none.
-func NewLoader(compacted int64) *Loader {
+// NewLoader returns a loader of a history whose last compaction was at a revision, or -1 if there was none. The disk
+// must be empty. It is owned by the store that Loader.Store returns, or by the caller after Abort. The loader, and then
+// the store, cache up to cacheBytes.
+func NewLoader(disk Disk, cacheBytes, compacted int64) *Loader {
 	l := &Loader{state: newState(), missingLeases: map[int64]struct{}{}}
 	l.compacted = compacted
+	l.target = &diskTarget{diskLoader: diskLoader{disk: disk}, cacheBytes: cacheBytes, newest: map[string]version{}}
+	if dir := disk.SortDir(); dir != "" {
+		runBytes := int(min(max(cacheBytes, 4<<10), 1<<30))
+		l.target.isSorted = true
+		l.target.sorter = &historySorter{Sorter: extsort.New(dir, runBytes)}
+	}
 	return l
 }
 
@@ -64,10 +85,10 @@ func (l *Loader) Add(c *Change) error {
 		l.missingLeases[v.lease] = struct{}{}
 	}
 	l.last, l.current = v.position(), v.mod
-	if l.target != nil && l.target.sorter != nil {
+	if l.target.sorter != nil {
 		return l.target.sorter.add(c.Key, &v)
 	}
-	before, err := l.latest(c.Key)
+	before, err := l.target.latest(c.Key)
 	if err == nil {
 		err = checkNext(&before, &v, v.mod <= l.compacted)
 	}
@@ -75,46 +96,11 @@ func (l *Loader) Add(c *Change) error {
 		return loadError(c.Key, &v, err)
 	}
 	v.value = bytes.Clone(v.value)
-	if l.target != nil {
-		return l.target.put(l, c.Key, &before, &v)
-	}
-	l.add(c.Key, v)
-	return nil
+	return l.target.put(l, c.Key, &before, &v)
 }
 
 func loadError(key string, v *version, err error) error {
-	return fmt.Errorf("kv: load change %d of revision %d, of %q: %w", v.sub, v.mod, key, err)
-}
-
-// latest returns the newest version of a key. If there is none it returns the zero version, which is a tombstone.
-func (l *Loader) latest(key string) (version, error) {
-	if l.target != nil {
-		return l.target.latest(key)
-	}
-	if c := l.keys.byKey[key]; c != nil {
-		return c.latest, nil
-	}
-	return version{}, nil
-}
-
-// add adds a version to the keys in memory.
-func (l *Loader) add(key string, v version) {
-	c := l.keys.byKey[key]
-	if c == nil {
-		c = &chain{key: key}
-		l.keys.byKey[c.key] = c
-		l.bytes += chainBytes + int64(len(c.key))
-	}
-	if c.latest.mod != 0 && v.mod <= l.compacted {
-		l.bytes -= c.latest.bytes()
-		c.latest = v
-	} else {
-		c.push(v)
-	}
-	l.bytes += v.bytes()
-	if v.mod >= l.compacted {
-		l.changes.push(change{v.mod, c})
-	}
+	return fmt.Errorf("kv: load the version of key %q at %v: %w", key, v.position(), err)
 }
 
 // check checks that the version can be the next change.
@@ -123,20 +109,20 @@ func (l *Loader) check(key string, v *version) error {
 	case key == "":
 		return ErrEmptyKey
 	case v.mod < 2 || v.mod > numberMax || v.sub < 0:
-		return errors.New("invalid change")
+		return errors.New("the revision is out of range, or the sub-revision is negative")
 	case v.tombstone() && (v.create != 0 || v.lease != 0 || len(v.value) > 0):
-		return errors.New("a delete must have only a revision")
+		return errors.New("it is a delete, but has a value, a lease or a create revision")
 	case !l.last.before(v.position()):
-		return fmt.Errorf("it comes after change %d of revision %d", l.last.sub, l.last.mod)
+		return fmt.Errorf("the history is out of order: the previous change was at %v", l.last)
 	case v.mod > l.compacted && v.position() != l.last.next() &&
 		v.position() != position{mod: max(l.current, l.compacted) + 1}:
-		return fmt.Errorf("the changes between it and change %d of revision %d are missing", l.last.sub, l.last.mod)
+		return fmt.Errorf("the history has a gap: the previous change was at %v", l.last)
 	}
 	return nil
 }
 
 // checkNext checks that v can follow before, which is a tombstone if there is no previous version. If gaps is true, a
-// compaction may have removed versions since the key was created.
+// compaction may have removed versions since the key was created. Loader.check has rejected a delete with a value.
 func checkNext(before, v *version, gaps bool) error {
 	possible := v.number >= 1 && v.number <= numberMax && v.create >= 2 && v.create <= v.mod &&
 		(v.number > 1 || v.create == v.mod)
@@ -146,25 +132,24 @@ func checkNext(before, v *version, gaps bool) error {
 	}
 	switch {
 	case !v.tombstone() && !possible:
-		return fmt.Errorf("version %d cannot be created at revision %d", v.number, v.create)
+		return fmt.Errorf("its version number %d and create revision %d are impossible at that revision",
+			v.number, v.create)
 	case gaps:
 		return nil
 	case v.tombstone() && before.tombstone():
 		return errors.New("it deletes a key that does not exist")
 	case !v.tombstone() && (v.number != number || v.create != create):
-		return fmt.Errorf("got version %d, created at revision %d; expected version %d, created at %d",
+		return fmt.Errorf("it has version number %d and create revision %d, but the key's history requires %d and %d",
 			v.number, v.create, number, create)
 	}
 	return nil
 }
 
-// Abort releases a loader without building a store. Until then its disk, if it has one, cannot be closed.
+// Abort releases a loader without building a store. Until then its disk cannot be closed.
 func (l *Loader) Abort() {
-	if l.target != nil {
-		_ = l.target.reader.close() // the load is abandoned, so an error does not matter
-		if l.target.sorter != nil {
-			l.target.sorter.Close()
-		}
+	_ = l.target.reader.close() // the load is abandoned, so an error does not matter
+	if l.target.sorter != nil {
+		l.target.sorter.Close()
 	}
 }
 
@@ -177,35 +162,8 @@ func (l *Loader) Store() (*Store, error) {
 		return nil, fmt.Errorf("kv: load: invalid compaction revision %d", l.compacted)
 	}
 	l.current = max(l.current, l.compacted)
-	if l.target != nil {
-		return l.target.store(l)
-	}
-	for _, key := range slices.Sorted(maps.Keys(l.keys.byKey)) {
-		c := l.keys.byKey[key]
-		if v := &c.latest; v.tombstone() && v.mod < l.compacted {
-			l.bytes -= v.bytes() + chainBytes + int64(len(key))
-			delete(l.keys.byKey, key)
-			continue
-		}
-		l.keys.load(c)
-		l.attach(c)
-	}
-	l.leases.granted += uint64(len(l.missingLeases))
-	return newStore(l.state), nil
+	return l.target.store(l)
 }
 
 // orphanTTL is the TTL, in seconds, of a missing lease that is recreated because a key refers to it.
 const orphanTTL = 60
-
-// attach attaches the key to its lease, and recreates the lease if it is missing.
-func (l *Loader) attach(c *chain) {
-	id := c.latest.lease
-	if id == 0 {
-		return
-	}
-	if l.leases.byID[id] == nil {
-		delete(l.missingLeases, id)
-		l.grant(id, orphanTTL)
-	}
-	l.leases.byID[id].keys.Load(c.key, c)
-}

@@ -114,7 +114,7 @@ func (m *dryRun) rangeKeys(r *RangeRequest) {
 
 // add accounts for a range read: the keys that it holds in memory at once, and those that it returns.
 func (m *dryRun) add(r *RangeRequest, held, returned keySizes) {
-	if m.built += held.n*keyValueBytes + held.keys; m.view.disk != nil && r.readsValues() {
+	if m.built += held.n*keyValueBytes + held.keys; r.readsValues() {
 		m.built += held.values
 	}
 	if m.encoded += returned.n*encodedKeyBytes + returned.keys; !r.KeysOnly {

@@ -49,17 +49,12 @@ func (m *meter) hold(n int64) bool {
 	return ok
 }
 
-// keyCost returns the memory that a key uses in a response. The value counts only if it is copied from a disk.
-func (v *view) keyCost(key, value int) int64 {
-	if v.disk == nil {
-		value = 0
-	}
-	return int64(keyValueBytes + key + value)
-}
+// keyCost returns the memory that a key uses in a response, given its length and that of its value.
+func keyCost(key, value int) int64 { return int64(keyValueBytes + key + value) }
 
 // holdKey is meter.hold for a version that goes into the response.
-func (v *view) holdKey(c *chain, ver *version) bool {
-	return v.meter.hold(v.keyCost(len(c.key), len(ver.value)))
+func (v *view) holdKey(key string, ver *version) bool {
+	return v.meter.hold(keyCost(len(key), len(ver.value)))
 }
 
 // abandoned reports whether a read has failed or was canceled. A command is never abandoned: every member must make the

@@ -19,9 +19,9 @@ import (
 // so this one starts with a charge that is not small.
 func accountOf(t *testing.T, capacity int64) (context.Context, func() (charged int64)) {
 	const first = 1 << 20
-	memory, account := &budget.Budget{}, &budget.Account{}
-	memory.SetCapacity(first + capacity)
-	account.Open(memory, nil)
+	reference, account := &budget.Budget{}, &budget.Account{}
+	reference.SetCapacity(first + capacity)
+	account.Open(reference, nil)
 	if err := account.Take(first); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestResponsesDoNotChangeTheState(t *testing.T) {
 	drops := 0
 	for seed := range int64(6) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		want, unread, short := New(), openEmpty(t, simpleDisk, 0).Store, openEmpty(t, simpleDisk, 20_000).Store
+		want, unread, short := newStore(), openEmpty(t, simpleDisk, 0), openEmpty(t, simpleDisk, 20_000)
 		for step := range 150 {
 			g.current, _ = want.Revision()
 			c := g.command()
@@ -130,7 +130,7 @@ func TestResponsesAreCharged(t *testing.T) {
 					t.Errorf("measured %d and %d bytes, and read %d values", built, encoded, disk.valuesFound)
 				}
 				ctx, charged := accountOf(t, capacity)
-				_, short := errors.AsType[*budget.Error](runOp(ctx, s.Store, c.op))
+				_, short := errors.AsType[*budget.Error](runOp(ctx, s, c.op))
 				if short != (capacity < built) || charged() > built || !short && charged() < built-2*chargeStep {
 					t.Errorf("short of memory: %v, charged %d of %d bytes", short, charged(), built)
 				}
@@ -174,7 +174,7 @@ func runOp(ctx context.Context, s *Store, op Op) (err error) {
 
 func TestLeaseKeysAreCharged(t *testing.T) {
 	const keys, bytes = 1000, 1000 * (leaseKeyBytes + 5)
-	s := New()
+	s := newStore()
 	mustApply(s, Command{LeaseGrant: &LeaseGrantRequest{ID: 1, TTL: 60}})
 	for i := range keys {
 		mustApply(s, Command{Put: &PutRequest{Key: scanKey(i), Lease: 1}})
@@ -195,7 +195,7 @@ func TestReadSmallTxn(t *testing.T) {
 	const keys = fair.FreeKeys + 1
 	s := newScanTest(t, 1, 0)
 	s.fill(keys, 10)
-	for _, store := range []*Store{s.store.Store, s.memory} {
+	for _, store := range []*Store{s.store, s.reference} {
 		for name, c := range map[string]struct {
 			keys     int
 			bytesMax int64

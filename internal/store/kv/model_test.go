@@ -399,6 +399,16 @@ func (m *model) compact(revision int64) {
 	})
 }
 
+// history returns the versions that have survived the compactions, in revision order.
+func (m *model) history() (all []Change) {
+	for _, c := range m.disk {
+		now := eventVersionOf(c.kv)
+		now.ModRevision = c.main
+		all = append(all, Change{Key: c.key, Sub: int32(c.sub), Now: now})
+	}
+	return all
+}
+
 func (m *model) hashKV(revision int64) uint32 {
 	keep := map[[2]int64]bool{}
 	newest := map[string]modelChange{}

@@ -9,14 +9,14 @@ import (
 // (ADR 48). A restore cannot choose that revision, because hosts that restore separately must get equal states. So it
 // records that a new history is due, and a member of the new cluster logs the revision.
 
-// History is what a store records of a restore or a recovery. At most one field is set.
-type History struct {
+// NewHistoryStatus is what a store records of a restore or a recovery. At most one field is set.
+type NewHistoryStatus struct {
 	Cluster uint64 // NewHistoryRequest.Cluster of the last history that has started with this store
 	DueFrom int64  // the revision of the old data, until a new history has started
 }
 
 // IsDue reports whether the store waits for a new history.
-func (h History) IsDue() bool { return h.DueFrom != 0 }
+func (h NewHistoryStatus) IsDue() bool { return h.DueFrom != 0 }
 
 // NewHistoryRequest raises the revision, and compacts all earlier ones. It has no effect if it repeats the last one's
 // Cluster, so each member may propose it.
@@ -38,7 +38,7 @@ func (r *NewHistoryRequest) Check() error {
 func (v *view) startHistory(r *NewHistoryRequest) error {
 	s := v.s
 	//mutant:false 2 kv-history-started-twice
-	if s.history != nil && s.history.Cluster == r.Cluster {
+	if s.newHistory != nil && s.newHistory.Cluster == r.Cluster {
 		return nil
 	}
 	if r.EndLeases {
@@ -48,13 +48,13 @@ func (v *view) startHistory(r *NewHistoryRequest) error {
 	}
 	v.current = min(max(r.Revision, s.current+1), numberMax)
 	s.compacted = v.current
-	s.history = &History{Cluster: r.Cluster}
+	s.newHistory = &NewHistoryStatus{Cluster: r.Cluster}
 	return nil
 }
 
 // rejectIfHistoryDue keeps a command from using a revision that the old cluster may have used.
 func (s *state) rejectIfHistoryDue(c *Command) error {
-	if s.history == nil || !s.history.IsDue() {
+	if s.newHistory == nil || !s.newHistory.IsDue() {
 		return nil
 	}
 	if c.Put != nil || c.DeleteRange != nil || c.Txn != nil || c.LeaseRevoke != nil {
@@ -71,35 +71,35 @@ func (s *Store) RequireNewHistory(raise int64, endLeases bool) error {
 			return err
 		}
 	}
-	s.history = &History{DueFrom: s.current}
+	s.newHistory = &NewHistoryStatus{DueFrom: s.current}
 	notes := s.encodeNotes(dirtyNotes{grants: true, history: true, auth: s.auth})
 	// Without the compaction, the state would depend on how much of its history the restore has loaded.
 	return cmp.Or(s.commitOffline(notes), s.raise(raise, true))
 }
 
-// History returns what the store records of a restore or a recovery. It does not lock the store.
-func (s *Store) History() History {
-	if h := s.visibleHistory.Load(); h != nil {
+// NewHistoryStatus returns what the store records of a restore or a recovery. It does not lock the store.
+func (s *Store) NewHistoryStatus() NewHistoryStatus {
+	if h := s.visibleNewHistory.Load(); h != nil {
 		return *h
 	}
-	return History{}
+	return NewHistoryStatus{}
 }
 
 // appendHistory appends the payload of the history block, and of the note.
-func appendHistory(b []byte, h *History) []byte {
+func appendHistory(b []byte, h *NewHistoryStatus) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, h.Cluster), uint64(h.DueFrom))
 }
 
-func (d *decoder) history() *History {
+func (d *decoder) history() *NewHistoryStatus {
 	cluster, dueFrom := d.uvarint(), d.uvarint()
 	if dueFrom > numberMax || cluster != 0 && dueFrom != 0 {
 		d.fail("invalid history: started by cluster %x, and due from revision %d", cluster, dueFrom)
 	}
-	return &History{Cluster: cluster, DueFrom: int64(dueFrom)}
+	return &NewHistoryStatus{Cluster: cluster, DueFrom: int64(dueFrom)}
 }
 
 // historyBlock reads the history block.
-func (l *loader) historyBlock(d *decoder) { l.history = d.history() }
+func (l *snapshotLoader) historyBlock(d *decoder) { l.newHistory = d.history() }
 
 const (
 	historyEndLeases uint64 = 1 << iota

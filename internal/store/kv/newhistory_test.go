@@ -11,7 +11,7 @@ import (
 
 // restartable is a store on a disk that a test can reopen.
 type restartable struct {
-	DurableStore
+	*Store
 	t     *testing.T
 	disk  testDisk
 	index balsa.Index
@@ -38,7 +38,7 @@ func (s *restartable) check(err error) {
 func (s *restartable) open() {
 	disk, err := s.disk.open()
 	s.check(err)
-	s.DurableStore, err = Open(disk, 1000)
+	s.Store, err = Open(disk, 1000)
 	s.check(err)
 }
 
@@ -67,7 +67,7 @@ func (s *restartable) peer() *Store {
 	write, err := s.Snapshot()
 	s.check(err)
 	s.check(write(&snapshot))
-	peer := New()
+	peer := newStore()
 	s.check(peer.Restore(&snapshot))
 	return peer
 }
@@ -85,12 +85,12 @@ func historyOf(cluster uint64, revision int64, endLeases bool) Command {
 // TestNewHistory: a restored store uses no revision until the raise, which happens once per cluster.
 func TestNewHistory(t *testing.T) {
 	onEachDisk(t, func(t *testing.T, s *restartable) {
-		expectState := func(revision, compacted int64, h History) {
+		expectState := func(revision, compacted int64, h NewHistoryStatus) {
 			t.Helper()
 			s.restart()
 			for _, store := range []*Store{s.Store, s.peer()} {
 				r, c := store.Revision()
-				if got := (store).History(); r != revision || c != compacted || got != h {
+				if got := (store).NewHistoryStatus(); r != revision || c != compacted || got != h {
 					t.Fatalf("revision %d, compacted at %d, %+v; want %d, %d, %+v", r, c, got, revision, compacted, h)
 				}
 				if store.Level() != 4 {
@@ -103,17 +103,17 @@ func TestNewHistory(t *testing.T) {
 		s.Detach()
 		s.expect(ErrHistoryDue, leased("c", 0), Command{DeleteRange: &DeleteRangeRequest{Key: []byte("a")}},
 			Command{Txn: &TxnRequest{}}, Command{LeaseRevoke: &LeaseRevokeRequest{ID: 1}})
-		expectState(13, 13, History{DueFrom: 3})
+		expectState(13, 13, NewHistoryStatus{DueFrom: 3})
 
 		s.expect(nil, historyOf(7, 5000, false), leased("c", 1), historyOf(7, 9000, true), leased("d", 1))
-		expectState(5002, 5000, History{Cluster: 7})
+		expectState(5002, 5000, NewHistoryStatus{Cluster: 7})
 		all, err := s.Range(RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
 		if err != nil || len(all.KVs) != 4 {
 			t.Fatalf("the keys are %v, %v", all.KVs, err)
 		}
 
 		s.expect(nil, historyOf(8, 100, false)) // a slow clock cannot take the revision back
-		expectState(5003, 5003, History{Cluster: 8})
+		expectState(5003, 5003, NewHistoryStatus{Cluster: 8})
 		s.expect(ErrInvalidCommand, historyOf(0, 9000, false), historyOf(9, numberMax+1, false))
 	})
 }
@@ -202,8 +202,8 @@ func TestLastEpoch(t *testing.T) {
 		var got error
 		entry := balsa.NewEntry(s.index+1, 1, historyOf(8, 9000, true), func(r Response) { got = r.Err })
 		s.check(s.Apply(slices.Values([]balsa.Entry[Command, Response]{entry})))
-		if revision, _ := s.Revision(); got == nil || revision != 5000 || s.History().Cluster != 7 {
-			t.Errorf("got %v, revision %d, and %+v", got, revision, s.History())
+		if revision, _ := s.Revision(); got == nil || revision != 5000 || s.NewHistoryStatus().Cluster != 7 {
+			t.Errorf("got %v, revision %d, and %+v", got, revision, s.NewHistoryStatus())
 		}
 		if s.RequireNewHistory(0, true) == nil {
 			t.Error("a restore keeps the leases")
@@ -223,7 +223,7 @@ func TestRestoreKeepsOrEndsLeases(t *testing.T) {
 			if renamed := r.RenameEndedLeases(); s.IsEnding(2) != ends || (renamed == 2) != ends || s.IsEnding(3) {
 				t.Errorf("they should end: %t; one has: %t, and %d were renamed", ends, s.IsEnding(2), renamed)
 			}
-			if !s.History().IsDue() {
+			if !s.NewHistoryStatus().IsDue() {
 				t.Error("no history is due")
 			}
 		})
@@ -263,7 +263,7 @@ func TestLimitsOfANewHistory(t *testing.T) {
 
 // TestEncodingOfAHistory: a cluster's ID may have all 64 bits, and a store is either due or started.
 func TestEncodingOfAHistory(t *testing.T) {
-	for h, isValid := range map[History]bool{
+	for h, isValid := range map[NewHistoryStatus]bool{
 		{Cluster: 1<<64 - 1}: true, {DueFrom: numberMax}: true,
 		{DueFrom: numberMax + 1}: false, {Cluster: 1, DueFrom: 1}: false,
 	} {

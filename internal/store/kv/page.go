@@ -14,12 +14,12 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	defer v.end()
 	response := RangeResponse{Revision: v.current}
 	var copies arena
-	v.scan(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(c *chain, ver *version) bool {
+	v.scan(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(key string, ver *version) bool {
 		if n := len(response.KVs); n > 0 && (bytesMax <= 0 || int64(n) == r.Limit) {
 			response.More = true
 			return false
 		}
-		kv := ver.keyValue(copies.copy(c.key))
+		kv := ver.keyValue(copies.copy(key))
 		if r.KeysOnly {
 			kv.Value = nil
 		}
@@ -32,22 +32,22 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 }
 
 // lendsValues reports whether a value from scanStored is valid only during its visit. A key always is.
-func (v *view) lendsValues() bool { return v.disk != nil && !v.applying }
+func (v *view) lendsValues() bool { return !v.applying }
 
 // scanStored is scan without copies.
 func (v *view) scanStored(from, rangeEnd []byte, revision int64, values bool, visit func([]byte, *Stored) bool) {
 	if end, ok := endOf(from, rangeEnd); ok && v.lendsValues() {
-		v.disk.scanWritten(v, string(from), end, revision, values, visit)
+		v.backend.scanWritten(v, string(from), end, revision, values, visit)
 		return
 	}
-	var key []byte
+	var buf []byte
 	var found Stored
-	v.scan(from, rangeEnd, revision, values, func(c *chain, ver *version) bool {
-		key, found = append(key[:0], c.key...), ver.stored()
+	v.scan(from, rangeEnd, revision, values, func(key string, ver *version) bool {
+		buf, found = append(buf[:0], key...), ver.stored()
 		if !values {
 			found.Value = nil
 		}
-		return visit(key, &found)
+		return visit(buf, &found)
 	})
 }
 

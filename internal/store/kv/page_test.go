@@ -9,7 +9,7 @@ import (
 
 // TestPages: the pages of a range together are what Range returns, whatever is written meanwhile.
 func TestPages(t *testing.T) {
-	s := New()
+	s := newStore()
 	for i := range 1000 {
 		mustApply(s, put(fmt.Sprintf("k%03d", i), fmt.Sprint(i)))
 	}

@@ -33,7 +33,7 @@ type commandStart struct {
 
 // commitPart commits the pending changes in the middle of a command. The caller holds the lock.
 func (s *Store) commitPart() error {
-	d := s.disk
+	d := s.backend
 	if err := d.failed(); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (s *Store) commitPart() error {
 }
 
 // undoUnfinished removes the parts that a crash has left. The caller holds the lock, or is the store's only user.
-func (d *onDisk) undoUnfinished() error {
+func (d *backend) undoUnfinished() error {
 	err := errors.Join(d.reader.close(), d.disk.Undo())
 	if err == nil {
 		err = d.disk.Commit(&DiskBatch{Notes: []DiskNote{{Name: noteUnfinished}}, State: d.disk.State()})

@@ -30,7 +30,7 @@ func (d *hookedDisk) CommitNow(b *DiskBatch) error { return d.Commit(b) }
 // Bulk makes each Apply commit.
 func (d *hookedDisk) Bulk() (bytes int, background bool) { return 0, false }
 
-func openHooked(t *testing.T, disk testDisk, cacheBytes int64) (DurableStore, *hookedDisk) {
+func openHooked(t *testing.T, disk testDisk, cacheBytes int64) (*Store, *hookedDisk) {
 	t.Helper()
 	opened, err := disk.open()
 	if err != nil {
@@ -69,11 +69,11 @@ func observed(t *testing.T, s *Store) string {
 		err := s.EventsIn("", "", from, current+9, nil, func(e *Event) bool { fmt.Fprintln(&text, *e); return true })
 		fmt.Fprintln(&text, err)
 	}
-	fmt.Fprintf(&text, "%s%x", revisionsOf(t, s), snapshotOf(t, s))
+	fmt.Fprintf(&text, "%+v%x", revisionsOf(t, s), snapshotOf(t, s))
 	return text.String()
 }
 
-func applyLog(t *testing.T, s DurableStore, log []Command) {
+func applyLog(t *testing.T, s *Store, log []Command) {
 	t.Helper()
 	applied, _, _ := s.Applied()
 	var batch []logEntry
@@ -85,25 +85,25 @@ func applyLog(t *testing.T, s DurableStore, log []Command) {
 	}
 }
 
-// TestPartsOnDisk: after each commit, in the middle of a batch or of a command, readers see the state after some whole
+// TestParts: after each commit, in the middle of a batch or of a command, readers see the state after some whole
 // command. So does a member that crashes there, and it converges with the others, whether its log has the command or
 // not.
-func TestPartsOnDisk(t *testing.T) {
+func TestParts(t *testing.T) {
 	long.Sweep(t)
-	eachDisk(t, partsOnDisk)
+	eachDisk(t, parts)
 }
 
-func partsOnDisk(t *testing.T, newDisk func() testDisk) {
+func parts(t *testing.T, newDisk func() testDisk) {
 	t.Parallel()
 	crashes := 0
 	for seed := range int64(12) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		disk, memory := newDisk(), New()
+		disk, reference := newDisk(), newStore()
 		s, hooked := openHooked(t, disk, seed%3*1000)
-		s.disk.partBytes = 1 + int(seed%4/3)*2*200
-		log, states := []Command{}, []string{observed(t, memory)}
+		s.backend.partBytes = 1 + int(seed%4/3)*2*200
+		log, states := []Command{}, []string{observed(t, reference)}
 		hooked.committed = func(b *DiskBatch) {
-			if got := observed(t, s.Store); !slices.Contains(states[:b.State.Index+1], got) {
+			if got := observed(t, s); !slices.Contains(states[:b.State.Index+1], got) {
 				t.Errorf("seed %d: after entry %d readers see an invalid state:\n%s", seed, b.State.Index, got)
 			}
 			if hasNote(b, noteUnfinished) && !t.Failed() {
@@ -116,7 +116,7 @@ func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 		}
 		for len(log) < 50 && !t.Failed() {
 			for range 1 + g.Intn(6) {
-				g.current, _ = memory.Revision()
+				g.current, _ = reference.Revision()
 				c := g.commandOrPublish()
 				if p := c.Put; p != nil && !p.IgnoreLease { // so that revoked leases have keys
 					p.Lease = g.lease()
@@ -125,8 +125,8 @@ func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 					c = asUser("ann", txn(TxnRequest{Success: []Op{putOp("a", "1"), putOp("b", "2")}}))
 				}
 				if c.Check(Limits{}) == nil {
-					applyOne(memory, c)
-					log, states = append(log, c), append(states, observed(t, memory))
+					applyOne(reference, c)
+					log, states = append(log, c), append(states, observed(t, reference))
 				}
 			}
 			applyLog(t, s, log)
@@ -145,11 +145,11 @@ func recoverFromPart(t *testing.T, disk testDisk, log []Command, states []string
 	s, hooked := openHooked(t, disk, 1000)
 	hooked.committed = func(*DiskBatch) { t.Error("reads have changed the disk") }
 	applied, _, _ := s.Applied()
-	if got := observed(t, s.Store); got != states[applied] {
+	if got := observed(t, s); got != states[applied] {
 		t.Errorf("after a crash in entry %d the state is\n%s, want\n%s", applied+1, got, states[applied])
 	}
 	hooked.committed = nil
-	want := New()
+	want := newStore()
 	if way > 0 { // the log has lost the entry
 		log = log[:applied:applied]
 	}
@@ -165,7 +165,7 @@ func recoverFromPart(t *testing.T, disk testDisk, log []Command, states []string
 			t.Error("the revision cannot be raised")
 		}
 	}
-	if got, want := observed(t, s.Store), observed(t, want); got != want {
+	if got, want := observed(t, s), observed(t, want); got != want {
 		t.Errorf("after a crash in entry %d and way %d the state is\n%s, want\n%s", applied+1, way, got, want)
 	}
 	err := hooked.Notes(func(name string, _ []byte) error {
@@ -190,10 +190,10 @@ func TestLargeCommands(t *testing.T) {
 	}
 	for name, c := range map[string]Command{"delete": del("\x00", "\x00"), "revoke": revoke(7), "keep": txn(keep)} {
 		s, hooked := openHooked(t, simpleDisk(), 0)
-		s.disk.partBytes = part
-		mustApply(s.Store, grant(7, 60))
+		s.backend.partBytes = part
+		mustApply(s, grant(7, 60))
 		for i := range keys {
-			mustApply(s.Store, Command{Put: &PutRequest{Key: b(key(i)), Value: make([]byte, bytes), Lease: 7}})
+			mustApply(s, Command{Put: &PutRequest{Key: b(key(i)), Value: make([]byte, bytes), Lease: 7}})
 		}
 		changes := 0
 		hooked.committed = func(b *DiskBatch) {
@@ -202,7 +202,7 @@ func TestLargeCommands(t *testing.T) {
 				t.Errorf("%s: a batch has %d changes, and the lease %d keys meanwhile", name, len(b.Changes), leased)
 			}
 		}
-		if mustApply(s.Store, c); changes != keys || s.Close() != nil {
+		if mustApply(s, c); changes != keys || s.Close() != nil {
 			t.Errorf("%s: %d changes", name, changes)
 		}
 	}

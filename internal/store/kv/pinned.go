@@ -6,15 +6,27 @@ import (
 	"sync"
 )
 
-// Pinned reads one revision over several calls, even if the store is compacted or restored meanwhile. Until it is
-// closed, Trim keeps the versions that it sees, and DurableStore.Close waits. One goroutine at a time may read.
+// Pinned is a read transaction that spans several calls, and holds no lock between them. All its reads see one
+// revision, even if the store is compacted or restored meanwhile. That has a cost until Close: Trim keeps all versions
+// from that revision on, the disk that a Restore has replaced keeps its files, and Store.Close waits.
+//
+// For example, a server streams a large range in pages:
+//
+//	p, err := s.Pin(0)
+//	...
+//	defer p.Close()
+//	err = p.Scan(from, end, true, addToPage) // for each page, from the key after the last one
+//
+// A compaction between two pages would fail the next Store.Range at that revision, but not the next Scan.
+//
+// One goroutine at a time may read.
 type Pinned struct {
 	Current int64  // the store's revision at the time of Pin
-	Pacing  Pacing // of the next read
+	Pacing  Pacing // of the next read; the caller may change it between reads
 
-	view     view // pinned, and without the lock
-	revision int64
-	closing  sync.Once
+	view     view      // pinned at revision until Close; it holds the store's lock only during a read
+	revision int64     // at which all reads are served; at most Current
+	closing  sync.Once // unpins view
 }
 
 // Pacing makes the reads of a Pinned wait for scan slots. The zero value never waits.
@@ -42,8 +54,8 @@ func (s *Store) Pin(revision int64) (*Pinned, error) {
 }
 
 // Scan calls visit with the keys of a range at the pinned revision, in order, until visit returns false. Without values
-// it still reports their lengths. It copies nothing: the key and the version are valid until visit returns. The store's
-// lock may be held meanwhile, so visit must be quick, and must not call the store.
+// it still reports their lengths. It copies nothing: the key and the version are valid until visit returns. A disk
+// reader is open meanwhile, so visit must be quick, and must not call the store.
 func (p *Pinned) Scan(key, rangeEnd []byte, values bool, visit func(key []byte, v *Stored) bool) error {
 	v := &p.view
 	v.s.mu.RLock()

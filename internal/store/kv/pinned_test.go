@@ -12,11 +12,10 @@ import (
 // TestPin: a pinned revision stays readable through compactions and restores, and is trimmed after Close.
 func TestPin(t *testing.T) {
 	long.Sweep(t)
-	testPin(t, New())
 	eachDisk(t, func(t *testing.T, newDisk func() testDisk) {
 		s := openEmpty(t, newDisk, 100_000)
 		defer s.Close()
-		testPin(t, s.Store)
+		testPin(t, s)
 	})
 }
 

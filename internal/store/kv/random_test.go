@@ -12,21 +12,15 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
-// applyOne applies a command and returns its response. Then an empty batch trims, as it would after each batch.
+// applyOne applies a command and returns its response. Then an empty batch commits it.
 func applyOne(s *Store, c Command) (r Response) {
 	s.mu.Lock()
-	r = s.apply(c)
+	r, _ = s.applyCommand(c, meter{})
 	s.mu.Unlock()
-	if err := s.Apply(func(func(balsa.Entry[Command, Response]) bool) {}); err != nil { // trims
+	if err := s.Apply(func(func(balsa.Entry[Command, Response]) bool) {}); err != nil {
 		panic(err)
 	}
 	return r
-}
-
-// apply applies a command whose response is awaited. The caller holds the lock.
-func (s *Store) apply(c Command) Response {
-	response, _ := s.applyCommand(c, meter{})
-	return response
 }
 
 // generator makes random commands over a few keys, so that many commands concern the same key.
@@ -206,7 +200,7 @@ func TestAgainstModel(t *testing.T) {
 
 func againstModel(t *testing.T, seed int64, steps int) {
 	g := &generator{Rand: rand.New(rand.NewSource(seed))}
-	s, m := New(), newModel()
+	s, m := newStore(), newModel()
 	for step := range steps {
 		g.current, _ = s.Revision()
 		c := g.command()
@@ -220,7 +214,7 @@ func againstModel(t *testing.T, seed int64, steps int) {
 			return
 		}
 		compareReads(t, g, s, m)
-		compareMemory(t, s, m)
+		compareVersions(t, s, m)
 		if t.Failed() {
 			t.Errorf("seed %d step %d, after %s", seed, step, show(c))
 			return
@@ -278,40 +272,27 @@ func compareReads(t *testing.T, g *generator, s *Store, m *model) {
 	}
 }
 
-// compareMemory checks that the store holds exactly the versions that etcd would have on disk after its
-// compactions, and that Size counts exactly these.
-func compareMemory(t *testing.T, s *Store, m *model) {
+// compareVersions checks that the trimmed store has exactly the versions that etcd would have on disk after its
+// compactions, that Revisions reports them, and that Size counts exactly these.
+func compareVersions(t *testing.T, s *Store, m *model) {
 	t.Helper()
-	want := map[string][]modelChange{}
-	for _, c := range m.disk {
-		want[c.key] = append(want[c.key], c)
+	trimAll(s)
+	var stored []Change
+	for _, v := range storedVersions(t, s) {
+		stored = append(stored, Change{Key: v.key, Sub: v.sub, Now: v.toVersion()})
 	}
-	var size int64
-	seen := 0
-	s.keys.ascend("", func(c *chain) bool {
-		seen++
-		size += chainBytes + int64(len(c.key))
-		var versions []version
-		for v := range c.from(position{}) {
-			versions = append(versions, *v)
-		}
-		if len(versions) == 1 && c.older.blocks != nil {
-			t.Errorf("key %q retains capacity for %d blocks", c.key, cap(c.older.blocks))
-		}
-		for i, v := range versions {
-			size += v.bytes()
-			w := want[c.key]
-			if len(w) != len(versions) || w[i].main != v.mod || w[i].sub != int64(v.sub) ||
-				w[i].deleted != v.tombstone() {
-				t.Errorf("key %q has versions %+v, want %+v", c.key, versions, w)
-				return false
-			}
-		}
-		return true
-	})
-	if seen != len(want) || seen != len(s.keys.byKey) || size != s.Size() {
-		t.Errorf("%d keys in the tree, %d in the map, want %d; size %d, want %d",
-			seen, len(s.keys.byKey), len(want), s.Size(), size)
+	want, size := m.history(), int64(0)
+	if !reflect.DeepEqual(stored, want) {
+		t.Errorf("the disk has\n%+v, want\n%+v", stored, want)
+	}
+	if got := revisionsOf(t, s); !reflect.DeepEqual(got, want) {
+		t.Errorf("the history is\n%+v, want\n%+v", got, want)
+	}
+	for _, c := range want {
+		size += storedBytes + int64(len(c.Key)+len(c.Now.Value))
+	}
+	if keys := len(m.state(m.current)); s.Size() != size || s.Counts().Keys != keys {
+		t.Errorf("%d keys of %d bytes, want %d of %d", s.Counts().Keys, s.Size(), keys, size)
 	}
 	leasesWellFormed(t, s)
 }
@@ -381,7 +362,7 @@ func TestDeterminism(t *testing.T) {
 	for seed := range int64(20) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
 		var log []balsa.Entry[Command, Response]
-		reference := New()
+		reference := newStore()
 		for len(log) < 400 {
 			g.current, _ = reference.Revision()
 			c := g.command()
@@ -397,7 +378,7 @@ func TestDeterminism(t *testing.T) {
 			log = append(log, balsa.Entry[Command, Response]{Command: c})
 		}
 		for _, size := range []int{1, 7, len(log)} {
-			s := New()
+			s := newStore()
 			var slow []view
 			for batch := range slices.Chunk(log, size) {
 				if size > 1 && g.chance(5) {

@@ -88,7 +88,7 @@ func (v *view) rangeKey(r *RangeRequest) RangeResponse {
 	if response.Count = 1; r.KeysOnly {
 		ver.value = nil
 	}
-	if !r.CountOnly && r.Accepts(new(ver.toVersion())) && v.meter.hold(v.keyCost(len(r.Key), len(ver.value))) {
+	if !r.CountOnly && r.Accepts(new(ver.toVersion())) && v.meter.hold(keyCost(len(r.Key), len(ver.value))) {
 		response.KVs = []KeyValue{ver.keyValue(bytes.Clone(r.Key))}
 	}
 	return response
@@ -111,7 +111,7 @@ func (v *view) rangeMany(r RangeRequest) RangeResponse {
 		for i := range response.KVs {
 			response.KVs[i].Value = nil
 		}
-	} else if v.loadsValuesLast(&r) {
+	} else if r.loadsValuesLast() {
 		v.loadValues(response.KVs, v.revisionOf(&r))
 	}
 	return response
@@ -121,8 +121,8 @@ func (v *view) rangeMany(r RangeRequest) RangeResponse {
 const lateValuesMax = 128
 
 // loadsValuesLast reports whether the scan reads no values, because the response has only a few of the scanned keys.
-func (v *view) loadsValuesLast(r *RangeRequest) bool {
-	return v.disk != nil && r.SortTarget != SortByValue && r.Limit <= lateValuesMax && r.kvsToHold() < r.kvsToCollect()
+func (r *RangeRequest) loadsValuesLast() bool {
+	return r.SortTarget != SortByValue && r.Limit <= lateValuesMax && r.kvsToHold() < r.kvsToCollect()
 }
 
 func (v *view) loadValues(kvs []KeyValue, revision int64) {
@@ -142,7 +142,7 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 	}
 	var copies arena
 	held, order, isPruned := r.kvsToHold(), r.order(), false
-	values, copiesValues := r.readsValues() && !v.loadsValuesLast(r), v.lendsValues()
+	values, copiesValues := r.readsValues() && !r.loadsValuesLast(), v.lendsValues()
 	v.keysWanted = keep
 	v.scanStored(r.Key, r.RangeEnd, revision, values, func(key []byte, s *Stored) bool {
 		response.Count++
@@ -150,7 +150,7 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 		if !r.Accepts(&s.Version) || isPruned && order(kv, response.KVs[r.Limit]) > 0 {
 			return true
 		}
-		if !v.meter.hold(v.keyCost(len(key), len(kv.Value))) {
+		if !v.meter.hold(keyCost(len(key), len(kv.Value))) {
 			return false
 		}
 		if held < keep {
@@ -174,13 +174,12 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 
 func (r *RangeRequest) readsValues() bool { return !r.KeysOnly || r.SortTarget == SortByValue }
 
-// prune sorts kvs and drops the keys beyond Limit+1. An on-disk store copies each value, and a range can be larger than
-// memory.
+// prune sorts kvs and drops the keys beyond Limit+1. Each value is a copy, and a range can be larger than memory.
 func (v *view) prune(r *RangeRequest, kvs []KeyValue) []KeyValue {
 	r.sort(kvs)
 	dropped := kvs[r.Limit+1:]
 	for i := range dropped {
-		v.meter.held -= v.keyCost(len(dropped[i].Key), len(dropped[i].Value))
+		v.meter.held -= keyCost(len(dropped[i].Key), len(dropped[i].Value))
 	}
 	clear(dropped)
 	return kvs[:r.Limit+1]
@@ -268,29 +267,3 @@ func keyValueOf(key []byte, v *Version) KeyValue {
 		Lease: v.Lease,
 	}
 }
-
-// arena copies keys and values into blocks, to save allocations. The first block fits exactly one, and later ones grow.
-type arena struct {
-	block []byte
-	size  int
-}
-
-const arenaBlockBytes = 16 << 10
-
-// alloc returns an empty slice with a capacity of n.
-func (a *arena) alloc(n int) []byte {
-	switch {
-	case n == 0:
-		return nil
-	case n > arenaBlockBytes/16: // or much of each block would stay unused, and no budget counts that
-		return make([]byte, 0, n)
-	case len(a.block) < n:
-		a.block = make([]byte, max(n, a.size))
-		a.size = min(max(512, 2*a.size), arenaBlockBytes)
-	}
-	b := a.block[:0:n]
-	a.block = a.block[n:]
-	return b
-}
-
-func (a *arena) copy(key string) []byte { return append(a.alloc(len(key)), key...) }

@@ -2,24 +2,37 @@ package kv
 
 import "sync"
 
-// recent is the key cache and write buffer of an on-disk store. With it, most writes and point reads need no disk read,
-// and changes are written in bulk.
+// recent is the key cache and write buffer. With it, most writes and point reads need no disk read, and changes are
+// written in bulk. A lookup has three possible results: the version, "the key does not exist", or "read the disk".
 //
-// Every change is added to the tail and the index immediately, and neither evicts it before it is written. So a cache
-// miss can always be served from the disk, without waiting for unwritten changes.
+// Invariants:
+//   - Every change is added to the tail and the index at once, and neither evicts it before it is written. So the disk
+//     can serve every miss, without a write of the backlog.
+//   - If the index has a key, it has that key's latest version. The tail links each change to the version before it.
+//   - If the filter is complete, every key that exists is in the index or in the filter. So a key that is in neither
+//     does not exist now, and did not at any revision from deleted on.
+//
+// For example, key a was put at revisions 5 and 9, and the disk has revision 7. The index has a@9, and the tail has
+// that change, with a@5 before it. A lookup at revision 9 is served by the index, and one at 8 by the tail. One at 4
+// reads the disk. After revision 9 is written, a may be evicted. It then enters the filter, and its next lookup reads
+// the disk.
 type recent struct {
 	bytesMax int64 // of the index, the filter and the values; the tail has its own bounds
 
 	mu     sync.Mutex
-	tail   tail        // the newest changes, in order
-	index  keyIndex    // the latest version of keys, without values
-	values valueCaches // values of versions in the index
+	tail   tail        // the newest changes, in order and without gaps
+	index  keyIndex    // the latest version of some keys, without values
+	values valueCaches // the values of some versions in the index
 	filter keyFilter   // the keys that exist and are not in the index
 
-	unwritten position // the disk has all changes before this one
+	unwritten position // the disk has all changes before this one, and the tail has all others
 	opened    int64    // the store's revision when the index was created, empty
-	evicted   int64    // no version after this revision has been evicted from the index
-	deleted   int64    // the same, for tombstones
+	// evicted is the newest revision of which the index has evicted a version. So a key that is not in the index has
+	// not changed after both evicted and opened.
+	evicted int64
+	// deleted is the newest revision of which the index has evicted a tombstone, and at least opened. At an older
+	// revision, a key may have existed although it is in neither the index nor the filter.
+	deleted int64
 }
 
 // The shares of recent.bytesMax. Values may use what the index and the filter leave.
@@ -73,7 +86,7 @@ func (r *recent) lastChange(key string) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e := r.index.find(key); e != nil {
-		return e.moment().mod
+		return e.position().mod
 	}
 	return max(r.evicted, r.opened)
 }
@@ -87,7 +100,7 @@ func (r *recent) add(c *keyChange) {
 	if e == nil {
 		e = r.index.add(c.key)
 	} else {
-		wasCached = r.values.drop(e.slot(), e.moment())
+		wasCached = r.values.drop(e.slot(), e.position())
 	}
 	if e.set(&c.now); wasCached || r.values.bytes() < min(r.bytesMax/unreadShare, unreadBytesMax) {
 		r.cacheValue(e, &c.now, r.valueBytesMax())
@@ -107,7 +120,7 @@ func (r *recent) admit(key string, v *version, revision int64) {
 		e.set(v)
 		r.values.shrink(r.valueBytesMax())
 	}
-	if e != nil && e.moment() == v.position() {
+	if e != nil && e.position() == v.position() {
 		r.cacheValue(e, v, r.valueBytesMax())
 	}
 }
@@ -120,7 +133,7 @@ func (r *recent) admitWatched(key string, v *version) {
 	if v.length() >= largeValueMin {
 		bytesMax = min(bytesMax, max(r.values.large.bytes, r.bytesMax/watchedShare))
 	}
-	if e := r.index.find(key); e != nil && e.moment() == v.position() {
+	if e := r.index.find(key); e != nil && e.position() == v.position() {
 		r.cacheValue(e, v, bytesMax)
 	}
 }
@@ -181,7 +194,7 @@ const chunksMovedMax = 32
 
 // evictTombstone keeps the index from growing with keys that no longer exist.
 func (r *recent) evictTombstone(c *keyChange) {
-	if e := r.index.find(c.key); e != nil && e.moment() == c.now.position() {
+	if e := r.index.find(c.key); e != nil && e.position() == c.now.position() {
 		r.onEvict(e)
 		r.index.remove(c.key)
 	}
@@ -193,7 +206,7 @@ func (r *recent) indexIsFull() bool {
 
 func (r *recent) evictOldest() {
 	r.index.recycleOldest(func(e indexEntry) (keep bool) {
-		if keep = !e.moment().before(r.unwritten); !keep {
+		if keep = !e.position().before(r.unwritten); !keep {
 			r.onEvict(e)
 		}
 		return keep

@@ -4,7 +4,7 @@ package kv
 // read, also in a store that is much larger than memory.
 //
 // It is incomplete after a restart or an overflow. A scan of all keys then rebuilds it for the store's current size:
-// see onDisk.rebuildFilter.
+// see backend.rebuildFilter.
 type keyFilter struct {
 	words    []uint64
 	wordsMax int64
@@ -95,7 +95,7 @@ func (r *recent) finishRebuild() {
 
 // rebuildFilter scans all keys after startRebuild. It need not see unwritten or later changes: their keys are in the
 // index, and are added to the filter on eviction.
-func (d *onDisk) rebuildFilter() {
+func (d *backend) rebuildFilter() {
 	for from, more := "", true; more; {
 		if d.closing.Load() || d.backlog.background && d.refs.Load() == 1 { // the latter after a Restore
 			return

@@ -7,8 +7,8 @@ import "testing"
 func TestHistoryOfDeletedKeyAfterRestart(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
 	s := openBulk(t, d, 1<<20)
-	mustApply(s.Store, put("k", "v"))
-	mustApply(s.Store, Command{DeleteRange: &DeleteRangeRequest{Key: []byte("k")}})
+	mustApply(s, put("k", "v"))
+	mustApply(s, Command{DeleteRange: &DeleteRangeRequest{Key: []byte("k")}})
 	if err := s.Sync(); err != nil {
 		t.Fatal(err)
 	}

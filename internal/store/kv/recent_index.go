@@ -106,11 +106,11 @@ func (x *keyIndex) allocate(hash uint32, n int) (indexSlot, indexEntry) {
 }
 
 // nextChunkBytes returns the size of the next chunk. It keeps the chunk numbers unique: otherwise a lookup could miss a
-// key. Only a command that is not committed in parts can need that many chunks.
+// key. indexBytesMax and the commit of large commands in parts keep the index far below that many chunks.
 func (x *keyIndex) nextChunkBytes() int {
 	switch {
 	case len(x.chunks) >= 1<<16:
-		panic("kv: one command changes gigabytes of keys: use the Pebble store without a wrapper")
+		panic("kv: the key cache has outgrown its limit: report this as a bug")
 	case len(x.chunks) >= 1<<14:
 		return indexChunkBytes
 	}
@@ -185,8 +185,8 @@ func entryAt(b []byte) indexEntry {
 func (e indexEntry) int64(at int) int64 { return int64(binary.LittleEndian.Uint64(e[at:])) }
 func (e indexEntry) int32(at int) int32 { return int32(binary.LittleEndian.Uint32(e[at:])) }
 
-func (e indexEntry) key() []byte      { return e[entryHeaderBytes:] }
-func (e indexEntry) moment() position { return position{e.int64(entryMod), e.int32(entrySub)} }
+func (e indexEntry) key() []byte        { return e[entryHeaderBytes:] }
+func (e indexEntry) position() position { return position{e.int64(entryMod), e.int32(entrySub)} }
 
 // slot returns the value's slot in the valueCache, which may have been reused since.
 func (e indexEntry) slot() int32        { return e.int32(entrySlot) }

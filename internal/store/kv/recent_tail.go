@@ -2,7 +2,7 @@ package kv
 
 import "sort"
 
-// tail holds the newest changes of an on-disk store: those not yet written, and those that followers have not read. It
+// tail holds the newest changes of the store: those not yet written, and those that followers have not read. It
 // is append-only, so a reader needs the lock only to locate changes.
 type tail struct {
 	blocks []tailBlock // in order; none is empty
@@ -31,8 +31,8 @@ const (
 
 func (c *keyChange) bytes() int { return 200 + len(c.key) + len(c.now.value) + len(c.before.value) }
 
-// onDisk converts the change to a DiskChange.
-func (c *keyChange) onDisk() DiskChange {
+// toDiskChange converts the change to a DiskChange.
+func (c *keyChange) toDiskChange() DiskChange {
 	change := DiskChange{Key: c.key, Now: c.now.stored()}
 	if !c.before.tombstone() {
 		change.Before = c.before.stored()

@@ -17,7 +17,7 @@ import (
 
 // bulkMemDisk is a memDisk that asks for large batches, and counts its calls.
 type bulkMemDisk struct {
-	*memDisk
+	memDisk
 	bytes          int
 	background     bool
 	finds, commits atomic.Int64
@@ -58,7 +58,7 @@ func (r bulkReader) Find(key string, revision int64, value bool) (Stored, bool, 
 	return r.DiskReader.Find(key, revision, value)
 }
 
-func openBulk(t *testing.T, d *bulkMemDisk, cacheBytes int64) DurableStore {
+func openBulk(t *testing.T, d *bulkMemDisk, cacheBytes int64) *Store {
 	t.Helper()
 	s, err := Open(d, cacheBytes)
 	if err != nil {
@@ -69,17 +69,17 @@ func openBulk(t *testing.T, d *bulkMemDisk, cacheBytes int64) DurableStore {
 }
 
 // dropTail leaves the changes only on the disk.
-func dropTail(t *testing.T, s DurableStore) {
+func dropTail(t *testing.T, s *Store) {
 	t.Helper()
-	if err := s.disk.writeBacklog(); err != nil {
+	if err := s.backend.writeBacklog(); err != nil {
 		t.Fatal(err)
 	}
-	s.disk.recent.tail = tail{from: s.current + 1}
+	s.backend.recent.tail = tail{from: s.current + 1}
 }
 
-func putKeys(s DurableStore, prefix string, n, valueBytes int) {
+func putKeys(s *Store, prefix string, n, valueBytes int) {
 	for i := range n {
-		mustApply(s.Store, put(fmt.Sprint(prefix, i), strings.Repeat("v", valueBytes)))
+		mustApply(s, put(fmt.Sprint(prefix, i), strings.Repeat("v", valueBytes)))
 	}
 }
 
@@ -114,7 +114,7 @@ func TestNewKeysNeedNoDisk(t *testing.T) {
 		}
 		d.finds.Store(0)
 		putKeys(s, prefix, 2000, 1)
-		if used := s.disk.recent.index.used; used > 1000 || d.finds.Load() > 200 {
+		if used := s.backend.recent.index.used; used > 1000 || d.finds.Load() > 200 {
 			t.Errorf("%s: %d reads for 2,000 new keys, %d in the index", prefix, d.finds.Load(), used)
 		}
 		putKeys(s, "first", 2000, 1)
@@ -131,12 +131,12 @@ func TestNewKeysNeedNoDisk(t *testing.T) {
 func TestMemoryFollowsTheData(t *testing.T) {
 	const limit = 1 << 20
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 100 << 10}, limit)
-	r := s.disk.recent
+	r := s.backend.recent
 	held := func() int64 { return r.index.bytes() + r.values.bytes() + r.filter.bytes() }
 	for i := range 1500 {
 		key := fmt.Sprintf("%0500d", i)
-		mustApply(s.Store, put(key, "v"))
-		mustApply(s.Store, del(key))
+		mustApply(s, put(key, "v"))
+		mustApply(s, del(key))
 	}
 	if putKeys(s, "k", 300, 10<<10); held() > limit/3 {
 		t.Errorf("%d bytes for 300 keys that were never read", held())
@@ -188,12 +188,12 @@ func TestWatchersDoNotFillTheValueCache(t *testing.T) {
 	dropTail(t, s)
 	f := s.Follow()
 	for i := range 2000 {
-		mustApply(s.Store, put(fmt.Sprint("k", i), strings.Repeat("w", 4<<10)))
+		mustApply(s, put(fmt.Sprint("k", i), strings.Repeat("w", 4<<10)))
 		if _, err := f.Next(nil, func(*Event) {}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := s.disk.recent.values.bytes(); got <= cacheBytes/unreadShare+8<<10 || got > cacheBytes/watchedShare {
+	if got := s.backend.recent.values.bytes(); got <= cacheBytes/unreadShare+8<<10 || got > cacheBytes/watchedShare {
 		t.Errorf("%d bytes of values are cached", got)
 	}
 }
@@ -240,7 +240,7 @@ func TestKeyIndex(t *testing.T) {
 	for step := int64(1); step < 50_000; step++ {
 		key := fmt.Sprintf("%0*d", 1+r.IntN(2)*r.IntN(2)*5000, r.IntN(300))
 		e := x.find(key)
-		if (e == nil) != (want[key] == 0) || e != nil && e.moment().mod != want[key] {
+		if (e == nil) != (want[key] == 0) || e != nil && e.position().mod != want[key] {
 			t.Fatalf("step %d: %.20s has %v, want revision %d", step, key, e != nil, want[key])
 		}
 		switch n := r.IntN(10); {
@@ -268,13 +268,13 @@ func TestKeyIndex(t *testing.T) {
 }
 
 // TestPointReadsBesideWrites: while the backlog is written in the background and the index evicts, reads of the latest
-// and of older revisions, of the changes and of counts get what a store in memory gives.
+// and of older revisions, of the changes and of counts get what a store gives that has all keys cached.
 func TestPointReadsBesideWrites(t *testing.T) {
 	long.Sweep(t)
 	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << (9 + seed), background: true}
-		s, memory := openBulk(t, d, int64(seed%3)*10_000), New()
+		s, reference := openBulk(t, d, int64(seed%3)*10_000), newStore()
 		var readers sync.WaitGroup
 		for range 150 {
 			var batch []balsa.Entry[Command, Response]
@@ -283,25 +283,25 @@ func TestPointReadsBesideWrites(t *testing.T) {
 				if r.IntN(4) == 0 {
 					c = del(string(c.Put.Key))
 				}
-				applyOne(memory, c)
+				applyOne(reference, c)
 				batch = append(batch, balsa.NewEntry[Command, Response](0, 0, c, nil))
 			}
 			if err := s.Apply(slices.Values(batch)); err != nil {
 				t.Fatal(err)
 			}
 			own := rand.New(rand.NewPCG(r.Uint64(), 0))
-			readers.Go(func() { comparePointReads(t, own, s.Store, memory) })
+			readers.Go(func() { comparePointReads(t, own, s, reference) })
 			if r.IntN(4) == 0 {
 				readers.Wait()
 			}
 		}
-		if readers.Wait(); s.Hash() != memory.Hash() {
+		if readers.Wait(); s.Hash() != reference.Hash() {
 			t.Errorf("seed %d: the stores differ", seed)
 		}
 	}
 }
 
-func comparePointReads(t *testing.T, r *rand.Rand, s, memory *Store) {
+func comparePointReads(t *testing.T, r *rand.Rand, s, reference *Store) {
 	for range 20 {
 		current, _ := s.Revision()
 		request := RangeRequest{
@@ -311,12 +311,12 @@ func comparePointReads(t *testing.T, r *rand.Rand, s, memory *Store) {
 			request.RangeEnd, request.Limit = []byte{0}, 1
 		}
 		got, err := s.Range(request)
-		want, _ := memory.Range(request)
+		want, _ := reference.Range(request)
 		if err != nil || got.Count != want.Count || kvsString(got.KVs) != kvsString(want.KVs) {
 			t.Errorf("%+v: got %+v, %v, want %+v", request, got, err, want)
 		}
 		var events [2]bytes.Buffer
-		for i, store := range []*Store{s, memory} {
+		for i, store := range []*Store{s, reference} {
 			err = errors.Join(err, store.EventsIn("", "", request.Revision, request.Revision, nil, func(e *Event) bool {
 				fmt.Fprintln(&events[i], *e)
 				return true
@@ -333,7 +333,7 @@ func TestBacklogIsWrittenDuringABatch(t *testing.T) {
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, 0)
 	putKeys(s, "k", 2, 1)
 	err := s.Apply(slices.Values([]logEntry{
-		balsa.NewEntry(0, 0, put("k0", "opens a reader"), func(Response) { s.disk.writeBacklog() }),
+		balsa.NewEntry(0, 0, put("k0", "opens a reader"), func(Response) { s.backend.writeBacklog() }),
 		balsa.NewEntry[Command, Response](0, 0, put("k1", "again"), nil),
 	}))
 	if got, _ := s.Range(RangeRequest{Key: b("k1")}); err != nil || got.KVs[0].Version != 2 {
@@ -349,7 +349,7 @@ func TestCompactionIsWrittenAtOnce(t *testing.T) {
 	for range 3 {
 		putKeys(s, "k", 1, 1)
 	}
-	if mustApply(s.Store, compact(4)); d.State().Compacted != 4 || d.Trimmed() == 0 {
+	if mustApply(s, compact(4)); d.State().Compacted != 4 || d.Trimmed() == 0 {
 		t.Errorf("the disk is compacted at %d, and has trimmed %d bytes", d.State().Compacted, d.Trimmed())
 	}
 }
@@ -362,7 +362,7 @@ func TestEventsOfAPartlyDroppedRevision(t *testing.T) {
 	for i := range keys {
 		ops = append(ops, putOp(fmt.Sprint(i), strings.Repeat("v", 5<<10)))
 	}
-	mustApply(s.Store, txn(TxnRequest{Success: ops}))
+	mustApply(s, txn(TxnRequest{Success: ops}))
 	n := 0
 	if err := s.EventsIn("", "", 2, 2, nil, func(*Event) bool { n++; return true }); err != nil || n != keys {
 		t.Errorf("%d of %d events: %v", n, keys, err)
@@ -395,10 +395,10 @@ func TestBacklogIsBounded(t *testing.T) {
 	s := openBulk(t, d, 1<<20)
 	putKeys(s, "first", 1, 1)
 	d.beforeCommit = func() error {
-		s.disk.backlog.mu.Lock()
-		defer s.disk.backlog.mu.Unlock()
-		if s.disk.backlog.bytes > (backlogBulks+1)*d.bytes {
-			return fmt.Errorf("%d bytes wait", s.disk.backlog.bytes)
+		s.backend.backlog.mu.Lock()
+		defer s.backend.backlog.mu.Unlock()
+		if s.backend.backlog.bytes > (backlogBulks+1)*d.bytes {
+			return fmt.Errorf("%d bytes wait", s.backend.backlog.bytes)
 		}
 		return nil
 	}
@@ -487,14 +487,14 @@ func TestIndexOfALargeCommand(t *testing.T) {
 		x.add(fmt.Sprint(i)).set(&version{mod: i})
 	}
 	for i := range int64(keys) {
-		if e := x.find(fmt.Sprint(i)); e == nil || e.moment().mod != i {
+		if e := x.find(fmt.Sprint(i)); e == nil || e.position().mod != i {
 			t.Fatalf("key %d is lost", i)
 		}
 	}
 }
 
 // expectEvents checks the revisions of the events of [key, end), from a revision on.
-func expectEvents(t *testing.T, s DurableStore, key, end string, from int64, want ...int64) {
+func expectEvents(t *testing.T, s *Store, key, end string, from int64, want ...int64) {
 	t.Helper()
 	var got []int64
 	err := s.EventsIn(key, end, from, s.current, nil, func(e *Event) bool {
@@ -511,10 +511,10 @@ func expectEvents(t *testing.T, s DurableStore, key, end string, from int64, wan
 // TestEventsOfOneKeyEndAtItsLastChange renames changes in the tail, which only a scan can notice.
 func TestEventsOfOneKeyEndAtItsLastChange(t *testing.T) {
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, 1<<20)
-	mustApply(s.Store, put("quiet", "v"))
+	mustApply(s, put("quiet", "v"))
 	putKeys(s, "k", 2, 1)
-	s.disk.recent.tail.at(position{mod: 3}).key = "quiet"
-	s.disk.recent.tail.at(position{mod: 4}).key = "absent"
+	s.backend.recent.tail.at(position{mod: 3}).key = "quiet"
+	s.backend.recent.tail.at(position{mod: 4}).key = "absent"
 	expectEvents(t, s, "quiet", "quiet\x00", 2, 2)
 	expectEvents(t, s, "quiet", "quiet\x00", 3)
 	expectEvents(t, s, "absent", "absent\x00", 2)
@@ -529,8 +529,8 @@ func TestEventsOfAKeyOutsideTheIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []Command{put("k", "v"), del("k")} {
-		mustApply(s.Store, c)
-		if err := s.disk.writeBacklog(); err != nil || s.disk.recent.index.find("k") != nil {
+		mustApply(s, c)
+		if err := s.backend.writeBacklog(); err != nil || s.backend.recent.index.find("k") != nil {
 			t.Fatalf("the key is not evicted: %v", err)
 		}
 		expectEvents(t, s, "k", "k\x00", s.current, s.current)

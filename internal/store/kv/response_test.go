@@ -18,9 +18,9 @@ func TestIsBuildingResponse(t *testing.T) {
 		for _, awaited := range []bool{true, false} {
 			s, disk := watchedStore(t, 4)
 			defer s.Close()
-			isBuilding, during := s.Store.IsBuildingResponse, false
+			isBuilding, during := s.IsBuildingResponse, false
 			disk.onFind = func() { during = during || isBuilding() }
-			applyMetered(s.Store, txn(TxnRequest{Success: []Op{row.op}}), meter{unawaited: !awaited})
+			applyMetered(s, txn(TxnRequest{Success: []Op{row.op}}), meter{unawaited: !awaited})
 			if during != (row.want && awaited) || isBuilding() {
 				t.Errorf("%s, awaited %v: %v during it, and %v after it", show(row.op), awaited, during, isBuilding())
 			}

@@ -76,7 +76,7 @@ func TestRestoreFromAnyReader(t *testing.T) {
 		"half":     iotest.HalfReader(bytes.NewReader(b)),
 		"data err": iotest.DataErrReader(bytes.NewReader(b)),
 	} {
-		again := New()
+		again := newStore()
 		if err := again.Restore(r); err != nil || again.Hash() != s.Hash() {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -149,10 +149,11 @@ func TestRestoreRejects(t *testing.T) {
 		{"a lessor without a token", "member 1 with token 0", leased("00010000", "")},
 		{"a lessor without a member", "member 0 with token 1", leased("00000100", "")},
 		{"2^40 leases", "the remaining", leased("010000"+"808080808020", "")},
-		{"a lease that was not granted", "2 grants after grant 0 of 1", leased("01000001"+"020201", "")},
-		{"a grant of 2^64-1 more", "grants after grant 1 of 2",
+		{"a lease that was not granted", "2 after that of the previous lease, 0, with 1 leases",
+			leased("01000001"+"020201", "")},
+		{"a grant of 2^64-1 more", "previous lease, 1, with 2 leases",
 			leased("02000002"+"010201"+"ffffffffffffffffff01"+"0401", "")},
-		{"a grant twice", "0 grants after grant 1 of 2", leased("02000002"+"010201"+"000401", "")},
+		{"a grant twice", "0 after that of the previous lease, 1", leased("02000002"+"010201"+"000401", "")},
 		{"a lease twice", "or duplicated", leased("02000002"+"010201"+"010201", "")},
 		{"lease 0 granted", "lease 0 of 1 seconds is out of range", leased("01000001"+"010001", "")},
 		{"a lease for no time", "of 0 seconds is out of range", leased("01000001"+"010200", "")},
@@ -162,7 +163,7 @@ func TestRestoreRejects(t *testing.T) {
 			leased("02000001"+"010201", "000161"+"0902000400")},
 		{"a key that was under a lease that has ended", "",
 			leased("02000001"+"010201", "000161"+"0802000400"+"01010000")},
-		{"an old version with a lease that was never granted", "refers to invalid lease 2: only 0 were revoked",
+		{"an old version with a lease that was never granted", "lease 2, which was never granted: only 0",
 			leased("01000001"+"010201", "000161"+"0802000400"+"01010000")},
 		{"a key under a lease without leases", "lease 1, which does not exist", of(2, -1, "000161"+"0902000200")},
 		{"empty revisions", "truncated or too large", []string{block(blockRevisions, ""), none, end(0, 0)}},
@@ -177,7 +178,7 @@ func TestRestoreRejects(t *testing.T) {
 			[]string{at(1, -1), block(blockMembers, "02"+"020000"+"010000"), end(0, 0)}},
 		{"a member twice", "member 0 comes after",
 			[]string{at(1, -1), block(blockMembers, "02"+"000000"+"000000"), end(0, 0)}},
-		{"no peer URLs", "it has no members", []string{at(1, -1), none, block(blockPeerURLs, "00"), end(0, 0)}},
+		{"no peer URLs", "peer URLs is empty", []string{at(1, -1), none, block(blockPeerURLs, "00"), end(0, 0)}},
 		{"peer URLs of an unknown member", "member 1 is unknown",
 			[]string{at(1, -1), none, block(blockPeerURLs, "01"+"01"+"010161"), end(0, 0)}},
 		{"peer URLs that are none", "has no URLs",
@@ -201,25 +202,27 @@ func TestRestoreRejects(t *testing.T) {
 				block(blockPeerURLs, "01"+"01010161"), keys("000161" + "01020000"), end(1, 1)}},
 		{"keys miscounted", "expected 1 versions of 2 keys", of(2, -1, "000161"+"01020000", 2, 1)},
 		{"versions miscounted", "expected 2 versions of 1 keys", of(2, -1, "000161"+"01020000", 1, 2)},
-		{"a key that does not end", `versions of "a" do not end`, of(2, -1, "000161"+"00020000")},
+		{"a key that does not end", `last version of key "a" is missing`, of(2, -1, "000161"+"00020000")},
 		{"an empty key", "comes after", of(2, -1, "0000"+"01020000")},
 		{"more shared than there is", "shares 1 bytes with the previous key", of(2, -1, "010161"+"01020000")},
 		{"keys out of order", "comes after", of(3, -1, "000162"+"01020000"+"000161"+"01030000", 2, 2)},
 		{"a key twice", "comes after", of(3, -1, "000161"+"01020000"+"0100"+"01030000", 2, 2)},
 		{"less shared than could be", "", of(3, -1, "000161"+"01020000"+"00026162"+"01030000", 2, 2)},
-		{"versions out of order", "has versions at {2 1} and then {2 0}",
+		{"versions out of order", "(sub-revision 1) is followed by revision 2 (sub-revision 0)",
 			of(2, -1, "000161"+"00020100"+"01000000", 1, 2)},
-		{"a version twice", "has versions at {2 0} and then {2 0}", of(2, -1, "000161"+"00020000"+"01000000", 1, 2)},
+		{"a version twice", "(sub-revision 0) is followed by revision 2 (sub-revision 0)",
+			of(2, -1, "000161"+"00020000"+"01000000", 1, 2)},
 		{"a version after the last revision", "out of range", of(2, -1, "000161"+"01030000")},
 		{"a version far after it", "out of range", of(2, -1, "000161"+"00020000"+"01ffffffffffffffffff010000", 1, 2)},
 		{"a change number of 2^31", "out of range", of(2, -1, "000161"+"0102808080800800")},
-		{"a version at revision 1", "which has no changes", of(2, -1, "000161"+"01010000")},
-		{"a revision without a change", "no change for revision 3",
+		{"a version at revision 1", "first write has revision 2", of(2, -1, "000161"+"01010000")},
+		{"a revision without a change", "revision 4 (sub-revision 0) follows revision 2",
 			of(4, -1, "000161"+"00020000"+"00000100"+"01020000", 1, 3)},
-		{"too few changes", "1 changes for the 2 revisions", of(3, -1, "000161"+"01020000")},
-		{"far too few changes", "changes for the", of(numberMax, -1, "000161"+"01020000")},
-		{"changes that do not start from 0", "is change 1 of revision 2", of(2, -1, "000161"+"01020100")},
-		{"a change twice", "is change 0 of revision 2", of(2, -1, "000161"+"01020000"+"000162"+"01020000", 2, 2)},
+		{"too few changes", "at revision 3, but its history ends at revision 2", of(3, -1, "000161"+"01020000")},
+		{"far too few changes", "history ends at revision 2", of(numberMax, -1, "000161"+"01020000")},
+		{"changes that do not start from 0", "revision 2 (sub-revision 1) follows revision 1",
+			of(2, -1, "000161"+"01020100")},
+		{"a change twice", "a gap or a duplicate", of(2, -1, "000161"+"01020000"+"000162"+"01020000", 2, 2)},
 		{"a value that is cut off", "the remaining", of(2, -1, "000161"+"01020005")},
 		{"an unknown flag", "flags 0x10 are unknown", of(2, -1, "000161"+"11020000")},
 		{"lease 0", "has an invalid lease", of(2, -1, "000161"+"0902000000")},
@@ -229,21 +232,17 @@ func TestRestoreRejects(t *testing.T) {
 		{"a delete at the compaction", "", of(3, 3, "000161"+"030300")},
 		{"two deletes at the compaction", "", of(3, 3, "000161"+"030305"+"000162"+"030302", 2, 2)},
 		{"a delete after a delete", "did not exist", of(4, -1, "000161"+"00020000"+"020100"+"030100", 1, 3)},
-		{"created before, not compacted", "marked as created earlier", of(3, -1, "000161"+"050300010200")},
-		{"created before, not first", "marked as created earlier", of(4, 3, "000161"+"00020000"+"050200010200", 1, 2)},
-		{"a delete created before", "marked as created earlier", of(3, 3, "000161"+"0703000102")},
+		{"created before, not compacted", "but they are not", of(3, -1, "000161"+"050300010200")},
+		{"created before, not first", "but they are not", of(4, 3, "000161"+"00020000"+"050200010200", 1, 2)},
+		{"a delete created before", "but they are not", of(3, 3, "000161"+"0703000102")},
 		{"created before, version 1", "out of range", of(3, 3, "000161"+"050300010100")},
 		{"created at revision 1", "out of range", of(3, 3, "000161"+"050300020200")},
 		{"created before all time", "out of range", of(3, 3, "000161"+"050300ffffffffffffffffff010200")},
 		{"version 2^63-1", "out of range", of(3, 3, "000161"+"05030001ffffffffffffffff7f00")},
 		{"created before", "", of(3, 3, "000161"+"050300010200")},
-		{"what a compaction removes", "would have left one", of(5, 4, "000161"+"00020000"+"00010000"+"01020000", 1, 3)},
+		{"what a compaction removes", "keeps only one", of(5, 4, "000161"+"00020000"+"00010000"+"01020000", 1, 3)},
 	} {
 		b := goldenBytes(t, test.blocks)
-		onDisk := openStore(t, simpleDisk, snapshotOf(t, New()))
-		if err := onDisk.Restore(bytes.NewReader(b)); (err == nil) != (test.want == "") {
-			t.Errorf("%s: a store on disk returns %v", test.name, err)
-		}
 		if test.want == "" {
 			restored(t, b)
 			continue
@@ -284,16 +283,15 @@ func TestRestoreBelievesNoLength(t *testing.T) {
 // TestRestoreKeepsTheRevision: the latest revision survives a restore, even if no key has it.
 func TestRestoreKeepsTheRevision(t *testing.T) {
 	s := storeOf(put("a", "1"), put("b", "1"), del("b"), del("a"), compact(5))
-	for s.keys.sorted.Len() > 1 { // b is trimmed; the tombstone of a is kept for watchers
-		applyOne(s, Command{})
-	}
 	again := restored(t, snapshotOf(t, s))
 	if current, compacted := again.Revision(); current != 5 || compacted != 5 {
 		t.Errorf("at revision %d, compacted at %d", current, compacted)
 	}
-	again.state.keys, again.changes = newState().keys, changeLog{} // as if that were gone too
+	if err := again.Raise(1); err != nil || storedPositions(t, again) != "" { // the tombstone of a is gone too
+		t.Fatal(err, storedPositions(t, again))
+	}
 	again = restored(t, snapshotOf(t, again))
-	if r := mustApply(again, put("a", "2")); r.Put.Revision != 6 {
+	if r := mustApply(again, put("a", "2")); r.Put.Revision != 7 {
 		t.Errorf("a put after the restore has revision %d", r.Put.Revision)
 	}
 	if _, err := again.Range(RangeRequest{Key: b("a"), Revision: 4}); err != ErrCompacted {
@@ -349,18 +347,15 @@ func TestRestoreUnderReads(t *testing.T) {
 	v := s.begin()
 	visited := 0
 	var kvs []KeyValue
-	v.scan([]byte{0}, []byte{0}, v.current, true, func(c *chain, ver *version) bool {
-		if visited++; visited == 10 {
-			v.pin()
-			s.mu.RUnlock()
+	v.scan([]byte{0}, []byte{0}, v.current, true, func(key string, ver *version) bool {
+		if visited++; visited == 10 { // a scan of the disk holds no lock
 			if err := s.Restore(bytes.NewReader(next)); err != nil {
 				t.Error(err)
 			}
 			mustApply(s, put("hot", "newer"))
 			mustApply(s, compact(s.current))
-			s.mu.RLock()
 		}
-		kvs = append(kvs, ver.keyValue([]byte(c.key)))
+		kvs = append(kvs, ver.keyValue([]byte(key)))
 		return true
 	})
 	v.end()
@@ -411,9 +406,9 @@ func FuzzRestore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
 		fixChecksums(b)
-		s := New()
+		s := newStore()
 		if err := s.Restore(bytes.NewReader(b)); err != nil {
-			if empty := New(); s.Hash() != empty.Hash() || s.Size() != 0 {
+			if empty := newStore(); s.Hash() != empty.Hash() || s.Size() != 0 {
 				t.Fatalf("%v, and the store is not empty", err)
 			}
 			return
@@ -443,12 +438,10 @@ func FuzzRestore(f *testing.F) {
 			mustApply(s, del("\x00", "\x00"))
 			mustApply(s, put("z", ""))
 			mustApply(s, compact(s.current))
-			for s.changes.len > 2 && s.changes.at(0).revision < s.compacted {
-				s.trim(1000)
-			}
+			trimAll(s)
 		}
-		if s.keys.sorted.Len() > 2 || s.Size() > 1000 {
-			t.Fatalf("all is deleted and compacted, and %d keys of %d bytes stay", s.keys.sorted.Len(), s.Size())
+		if n := len(storedVersions(t, s)); n > 2 || s.Size() > 1000 {
+			t.Fatalf("all is deleted and compacted, and %d versions of %d bytes stay", n, s.Size())
 		}
 	})
 }
@@ -458,32 +451,20 @@ func wellFormed(t *testing.T, s *Store) {
 	t.Helper()
 	leasesWellFormed(t, s)
 	var size int64
-	keys := 0
-	s.keys.ascend("", func(c *chain) bool {
-		keys++
-		size += chainBytes + int64(len(c.key))
-		last := position{}
-		for v := range c.from(position{}) {
-			size += v.bytes()
-			if !last.before(v.position()) || v.mod > s.current || v.number < 0 || v.create > v.mod ||
-				v.tombstone() != (v.create == 0) || s.current > math.MaxInt64/2+100 {
-				t.Fatalf("%q has %+v after %+v", c.key, v, last)
-			}
-			last = v.position()
+	exists := map[string]int{}
+	for _, v := range storedVersions(t, s) {
+		size += storedBytes + int64(len(v.key)+len(v.value))
+		exists[v.key] = presence(&v.version)
+		if v.mod > s.current || v.number < 0 || v.create > v.mod || v.tombstone() != (v.create == 0) ||
+			s.current > math.MaxInt64/2+100 {
+			t.Fatalf("at revision %d there is %+v", s.current, v)
 		}
-		if s.keys.find([]byte(c.key)) != c {
-			t.Fatalf("%q is not found", c.key)
-		}
-		return true
-	})
-	if keys != len(s.keys.byKey) || size != s.Size() {
-		t.Fatalf("%d keys of %d bytes, %d are in the map, the size is %d", keys, size, len(s.keys.byKey), s.Size())
 	}
-	last := int64(0)
-	for i := range s.changes.len {
-		if c := s.changes.at(i); c.revision < last || c.chain == nil {
-			t.Fatalf("the change log has %+v after %d", c, last)
-		}
-		last = s.changes.at(i).revision
+	keys := 0
+	for _, n := range exists {
+		keys += n
+	}
+	if keys != s.Counts().Keys || size != s.Size() {
+		t.Fatalf("%d keys of %d bytes, counted as %d of %d", keys, size, s.Counts().Keys, s.Size())
 	}
 }

@@ -9,11 +9,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
+func newLoader(compacted int64) *Loader { return NewLoader(newMemDisk(), 1<<20, compacted) }
+
 // loadAgain makes a store from what Revisions reports about another store.
 func loadAgain(t *testing.T, s *Store) *Store {
 	t.Helper()
 	_, compacted := s.Revision()
-	return loadWith(t, s, NewLoader(compacted))
+	return loadWith(t, s, newLoader(compacted))
 }
 
 // loadWith is loadAgain with the given loader.
@@ -51,7 +53,7 @@ func TestLoadedHistory(t *testing.T) {
 	long.Sweep(t)
 	for seed := range int64(60) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		s := New()
+		s := newStore()
 		for range 200 {
 			g.current, _ = s.Revision()
 			applyOne(s, g.change())
@@ -106,25 +108,26 @@ func compareStores(t *testing.T, a, b *Store) {
 // TestRevisionsArePinned: Revisions reports the state at its call. Later changes are not in it, and what is
 // compacted meanwhile still is.
 func TestRevisionsArePinned(t *testing.T) {
+	const some = 128
 	g := &generator{Rand: rand.New(rand.NewSource(1))}
-	s := New()
+	s := newStore()
 	fill := func(n int) {
 		for range n {
 			g.current, _ = s.Revision()
 			applyOne(s, Command{Put: &PutRequest{Key: g.key(), Value: []byte("v")}})
 		}
 	}
-	fill(3 * versionsPerSlice)
+	fill(3 * some)
 	want, err := s.HashKV(0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := s.Revisions()
 	defer r.Close()
-	l := NewLoader(r.Compacted)
+	l := newLoader(r.Compacted)
 	n := 0
 	err = r.Each(func(c *Change) error {
-		if n++; n == versionsPerSlice+1 {
+		if n++; n == some+1 {
 			fill(10)
 			current, _ := s.Revision()
 			applyOne(s, Command{Compact: &CompactRequest{Revision: current}})
@@ -143,9 +146,9 @@ func TestRevisionsArePinned(t *testing.T) {
 		t.Errorf("the hash is %v, %v, want %v", got, err, want)
 	}
 	r.Close()
-	fill(1)
-	if s.changes.len > 12 {
-		t.Errorf("%d changes are still held after Close", s.changes.len)
+	trimAll(s)
+	if n := len(storedVersions(t, s)); n > 8+10 { // one for each key, and those after the compaction
+		t.Errorf("%d versions are left after Close", n)
 	}
 }
 
@@ -174,13 +177,15 @@ func TestLoaderRejects(t *testing.T) {
 			[]Change{put("a", 2, 0, 2, 1), deleted("a", 3, 0), deleted("a", 4, 0)}},
 		"a delete with a value": {-1,
 			[]Change{put("a", 2, 0, 2, 1), {Key: "a", Now: Version{ModRevision: 3, Value: []byte("v")}}}},
+		"a compacted delete with a value": {5,
+			[]Change{{Key: "a", Now: Version{ModRevision: 3, Value: []byte("v")}}}},
 		"a version is missing":                  {-1, []Change{put("a", 2, 0, 2, 1), put("a", 3, 0, 2, 3)}},
 		"created at another":                    {-1, []Change{put("a", 2, 0, 2, 1), put("a", 3, 0, 3, 2)}},
 		"created later":                         {9, []Change{put("a", 5, 0, 6, 2)}},
 		"first version created before":          {9, []Change{put("a", 5, 0, 4, 1)}},
 		"a compaction of the future of numbers": {1<<62 + 1, nil},
 	} {
-		l := NewLoader(c.compacted)
+		l := newLoader(c.compacted)
 		var err error
 		for i := range c.changes {
 			if err = l.Add(&c.changes[i]); err != nil {
@@ -194,7 +199,7 @@ func TestLoaderRejects(t *testing.T) {
 			t.Errorf("%s: accepted", name)
 		}
 	}
-	l := NewLoader(-1)
+	l := newLoader(-1)
 	if err := errors.Join(l.Lease(7, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +212,7 @@ func TestLoaderRejects(t *testing.T) {
 
 // TestLoaderKeepsKeysOfMissingLeases: a key whose lease is missing is loaded, with a lease that expires soon.
 func TestLoaderKeepsKeysOfMissingLeases(t *testing.T) {
-	l := NewLoader(-1)
+	l := newLoader(-1)
 	if err := l.Add(&Change{Key: "a",
 		Now: Version{ModRevision: 2, CreateRevision: 2, Version: 1, Lease: 7}}); err != nil {
 		t.Fatal(err)
@@ -228,7 +233,7 @@ func TestLoaderKeepsKeysOfMissingLeases(t *testing.T) {
 func TestRaise(t *testing.T) {
 	for seed := range int64(20) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		s := New()
+		s := newStore()
 		for range 100 {
 			g.current, _ = s.Revision()
 			applyOne(s, g.change())
@@ -256,7 +261,7 @@ func TestRaise(t *testing.T) {
 			}
 		}
 	}
-	s := New()
+	s := newStore()
 	for _, by := range []int64{-1, numberMax} {
 		if s.Raise(by) == nil {
 			t.Errorf("raised by %d", by)

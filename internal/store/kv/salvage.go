@@ -5,11 +5,12 @@ import (
 	"io"
 )
 
-// SalvageSnapshot reads a corrupt snapshot into memory, up to its first unreadable block. The keys from lostFrom on are
-// missing or outdated, and so are the users. The history counts as compacted.
-func SalvageSnapshot(r io.Reader) (s *Store, lostFrom string, err error) {
+// SalvageSnapshot loads a corrupt snapshot into an empty disk, up to its first unreadable block, and opens the store as
+// Open does. The keys from lostFrom on are missing or outdated, and so are the users. The history counts as compacted.
+func SalvageSnapshot(disk Disk, cacheBytes int64, r io.Reader) (s *Store, lostFrom string, err error) {
 	b := blockReader{r: bufio.NewReaderSize(r, keysBlockBytes)}
-	l := loader{state: newState(), missingLeases: map[int64]struct{}{}}
+	l := newSnapshotLoader(&diskLoader{disk: disk})
+	l.latestOnly = true
 	if err := b.start(); err != nil {
 		return nil, "", err
 	}
@@ -24,10 +25,17 @@ func SalvageSnapshot(r io.Reader) (s *Store, lostFrom string, err error) {
 			return nil, "", err
 		}
 	}
-	if l.chain != nil { // its last version is missing, so it is not attached to a lease
-		l.chain.latest.lease = 0
+	if l.isInKey {
+		latest := l.previous
+		latest.lease = 0 // a later version has superseded this one, so its lease may be revoked
+		if err := l.write(&latest, true); err != nil {
+			return nil, "", err
+		}
 	}
-	l.keys.finishLoad()
 	l.compacted = l.current
-	return newStore(l.state), string(l.key), nil
+	if err := l.target.writeMetadata(&l.state); err != nil {
+		return nil, "", err
+	}
+	s, err = Open(disk, cacheBytes)
+	return s, l.key, err
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	stdflag "flag"
+	"io"
+	"iter"
 	oldrand "math/rand"
 	"math/rand/v2"
 	"testing"
@@ -14,11 +16,28 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
+// volatile is teststore.Volatile, which this package cannot import. A member starts with an empty store, and rebuilds
+// it from a snapshot and the log.
+type volatile struct{ store func() *Store }
+
+func newVolatile() balsa.StateMachine[Command, Response] {
+	s := newStore()
+	return volatile{func() *Store { return s }}
+}
+
+func (v volatile) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
+	return v.store().Apply(batch)
+}
+
+func (v volatile) Snapshot() (func(io.Writer) error, error) { return v.store().Snapshot() }
+
+func (v volatile) Restore(r io.Reader) error { return v.store().Restore(r) }
+
 // TestSimulated: members with the store as state machine give the same responses under any faults.
 func TestSimulated(t *testing.T) {
 	long.Sweep(t)
 	sim.Test(t, sim.Machine[Command, Response]{
-		New:       func() balsa.StateMachine[Command, Response] { return New() },
+		New:       newVolatile,
 		Command:   randomCommand,
 		SameBytes: true,
 		State:     seen,
@@ -52,7 +71,7 @@ func simulateOnDisk(t *testing.T, seeds string, o sim.Options) {
 			if err != nil {
 				return nil, errors.Join(err, disk.Close())
 			}
-			s.disk.partBytes = 2 * 200 // many commands are committed in parts
+			s.backend.partBytes = 2 * 200 // many commands are committed in parts
 			return s, nil
 		}),
 		Command:    randomCommand,
@@ -93,10 +112,10 @@ func randomCommand(r *rand.Rand) Command {
 }
 
 func seen(m balsa.StateMachine[Command, Response]) any {
-	s, ok := m.(*Store)
-	if !ok {
-		s = m.(DurableStore).Store
+	if v, ok := m.(volatile); ok {
+		m = v.store()
 	}
+	s := m.(*Store)
 	current, compacted := s.Revision()
 	return []any{s.Hash(), current, compacted, s.Members(), s.Alarms()}
 }

@@ -53,9 +53,6 @@ const (
 	versionFlags = iota
 )
 
-// versionsPerSlice is how many versions are copied before the lock is released: about 50 us.
-const versionsPerSlice = 128
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Snapshot pins the current state and returns a function that writes it: every version of every key back to the last
@@ -72,15 +69,16 @@ func (s *Store) Snapshot() (write func(io.Writer) error, err error) {
 
 // snapshot is a pinned state that is to be written.
 type snapshot struct {
-	view     view
-	members  []MemberAttributes
-	leases   leaseTable
-	alarms   alarms
-	auth     *auth.State
-	history  *History
-	versions []keyedVersion // the slice being written
-	values   []byte         // backs the values of versions, for an on-disk store
-	size     int            // the payload of a keys block ends at about this many bytes
+	view       view
+	members    []MemberAttributes
+	leases     leaseTable
+	alarms     alarms
+	auth       *auth.State
+	newHistory *NewHistoryStatus
+	versions   []keyedVersion // the slice being written
+	values     []byte         // backs the values of versions
+	sliceMax   int            // how many versions are read from the disk at a time
+	size       int            // the payload of a keys block ends at about this many bytes
 }
 
 // keyedVersion is a version with its key.
@@ -91,13 +89,13 @@ type keyedVersion struct {
 }
 
 func (s *Store) snapshot() *snapshot {
-	p := &snapshot{versions: make([]keyedVersion, 0, versionsPerSlice), size: keysBlockBytes}
+	p := &snapshot{sliceMax: versionsPerRead, size: keysBlockBytes}
 	p.view = s.beginExclusive(func() {
 		p.members = s.visibleMembers()
 		p.leases = s.visibleLeases().copy()
 		p.alarms = s.visibleAlarms().copy()
 		p.auth = s.visibleAuth.Load()
-		p.history = s.visibleHistory.Load()
+		p.newHistory = s.visibleNewHistory.Load()
 	})
 	s.mu.RUnlock()
 	return p
@@ -108,14 +106,6 @@ func (p *snapshot) write(w io.Writer) error {
 		return errors.New("kv: write snapshot: already written; take a new snapshot")
 	}
 	defer p.view.unpin()
-	if p.view.disk == nil {
-		return p.writeBlocks(w, p.copyVersions)
-	}
-	return p.writeBlocks(w, p.readVersions)
-}
-
-// writeBlocks writes the snapshot. more copies a part of the versions: see copyVersions.
-func (p *snapshot) writeBlocks(w io.Writer, more func(cursor) (cursor, bool)) error {
 	b := blockWriter{w: w}
 	b.start()
 	b.payload = binary.AppendUvarint(b.payload, uint64(p.view.current))
@@ -134,14 +124,14 @@ func (p *snapshot) writeBlocks(w io.Writer, more func(cursor) (cursor, bool)) er
 		b.payload = p.alarms.append(b.payload)
 		b.finish(blockAlarms)
 	}
-	end := p.writeKeys(&b, more)
+	end := p.writeKeys(&b)
 	p.writePeerURLs(&b)
 	if p.auth != nil {
 		b.payload = appendAuthBlock(b.payload, p.auth)
 		b.finish(blockAuth)
 	}
-	if p.history != nil {
-		b.payload = appendHistory(b.payload, p.history)
+	if p.newHistory != nil {
+		b.payload = appendHistory(b.payload, p.newHistory)
 		b.finish(blockHistory)
 	}
 	b.payload = append(b.payload, end...)
@@ -171,11 +161,11 @@ func (p *snapshot) writePeerURLs(b *blockWriter) {
 }
 
 // writeKeys writes the keys blocks. It returns the payload of the end block: the numbers of keys and versions.
-func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(cursor) (cursor, bool)) (end []byte) {
+func (p *snapshot) writeKeys(b *blockWriter) (end []byte) {
 	var encoder versionEncoder
 	at, more := cursor{}, true
 	for more && b.err == nil {
-		at, more = copyVersions(at)
+		at, more = p.readVersions(at)
 		for i := range p.versions {
 			b.payload = encoder.append(b.payload, &p.versions[i])
 			if len(b.payload) >= p.size {
@@ -194,42 +184,6 @@ func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(cursor) (cursor, 
 type cursor struct {
 	key string
 	position
-}
-
-// copyVersions copies versions starting at a cursor, as many as fit into p.versions. It returns the next cursor, and
-// false if there is none. Without the copies, a put of the same key would change what is being written.
-func (p *snapshot) copyVersions(at cursor) (next cursor, more bool) {
-	v := &p.view
-	v.s.mu.RLock()
-	defer v.s.mu.RUnlock()
-	p.versions = p.versions[:0]
-	visited := 0
-	v.keys.ascend(at.key, func(c *chain) bool {
-		if visited++; visited > scanChunk {
-			next, more = cursor{key: c.key}, true
-			return false
-		}
-		from := c.firstKept(v.compacted)
-		if c.key == at.key && from.before(at.position) {
-			from = at.position
-		}
-		for ver := range c.from(from) {
-			//mutant:false kv-snapshot-has-later-writes
-			if ver.mod > v.current {
-				break
-			}
-			if len(p.versions) == cap(p.versions) {
-				next, more = cursor{key: c.key, position: ver.position()}, true
-				return false
-			}
-			p.versions = append(p.versions, keyedVersion{version: *ver, key: c.key})
-		}
-		if n := len(p.versions); n > 0 && p.versions[n-1].key == c.key {
-			p.versions[n-1].last = true
-		}
-		return true
-	})
-	return next, more
 }
 
 // versionEncoder delta-encodes versions for the keys blocks: it omits whatever can be derived from the previous

@@ -11,12 +11,12 @@ import (
 
 // benchSnapshotStore has a million keys with values of 128 bytes.
 func benchSnapshotStore() *Store {
-	s := New()
+	s := newStore()
 	random := rand.New(rand.NewSource(1))
 	value := make([]byte, 128)
 	for _, i := range random.Perm(1_000_000) {
 		random.Read(value)
-		s.apply(Command{Put: &PutRequest{Key: benchKey(i), Value: value}})
+		applyOne(s, Command{Put: &PutRequest{Key: benchKey(i), Value: value}})
 	}
 	return s
 }
@@ -46,7 +46,7 @@ func BenchmarkSnapshotRestore1M(b *testing.B) {
 	b.SetBytes(int64(len(snapshot)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := New().Restore(bytes.NewReader(snapshot)); err != nil {
+		if err := newStore().Restore(bytes.NewReader(snapshot)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -58,16 +58,6 @@ func BenchmarkSnapshotPin1M(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		s.snapshot().view.unpin()
-	}
-}
-
-// BenchmarkSnapshotSlice1M measures how long the lock is held at a time.
-func BenchmarkSnapshotSlice1M(b *testing.B) {
-	p := benchSnapshotStore().snapshot()
-	at := cursor{}
-	b.ReportAllocs()
-	for b.Loop() {
-		at, _ = p.copyVersions(at)
 	}
 }
 

@@ -12,57 +12,78 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
-// Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its keys are in
-// memory, or on a Disk. The replicated log makes them durable: at startup a member applies the entries
-// that its store is missing.
+// Store is the state machine. Balsa applies commands to it, from one goroutine at a time: the applier. Any goroutine
+// may read from it at any time. At startup a member applies the entries that its disk is missing.
+//
+// A store has two states. The applied state (the embedded state) has the effects of all commands so far, and only
+// commands see it. The visible state is what readers see: the applied state as of the last commit, which ends each
+// batch. A commit publishes keys, leases, users, alarms and members together, so a reader never finds a key without its
+// lease. Keys need no copy for that: their versions are immutable, and a reader ignores those after its revision.
+//
+// For example, a batch grants lease 7, and then puts key a with that lease, in a store at revision 10:
+//
+//	                  current  visible.current  Lease(7)   Range(a)
+//	after the grant   10       10               not found  no key
+//	after the put     11       10               not found  no key
+//	after the commit  11       11               found      a, at revision 11
+//
+// Invariants, whenever mu is free:
+//   - compacted <= current, in both states. Neither decreases, not even in a Restore.
+//   - visible.current <= current. They are equal between two calls of Apply.
+//   - Every version is kept that a read at a pinned revision, or at visible.compacted or later, can see.
+//
+// Visible does not mean durable. The backend says how a change reaches the disk, and the log has it until then.
 type Store struct {
-	// mu guards the memory of everything below. Consistency comes from the revisions: see view.
+	// mu guards the fields that are neither atomic nor owned by the applier. It is released for disk I/O, so it
+	// does not make a read consistent: see view. Only the applier changes state, so it may read that without mu.
 	mu sync.RWMutex
 
 	state
+	restores int // how often state has been replaced; a Follower notices by it that changes may be missing
 
-	visible     revisions // what readers see; for an on-disk store it advances only at a commit
-	visibleAuth atomic.Pointer[auth.State]
-	authChanged chan<- struct{} // see NotifyAuth
-	visibleKeys int             // number of keys at the visible revision
+	// The visible state, which makeVisible sets. Its leases, alarms and members are in backend.visible.
+	visible           revisions
+	visibleKeys       int // number of keys at visible.current
+	visibleAuth       atomic.Pointer[auth.State]
+	visibleNewHistory atomic.Pointer[NewHistoryStatus]
+	// visibleCurrent and visibleCompacted equal visible. They let Revision return without the lock.
+	visibleCurrent, visibleCompacted atomic.Int64
 
-	visibleHistory atomic.Pointer[History]
-
-	visibleCurrent, visibleCompacted atomic.Int64 // visible, for Revision
-
-	applying view  // of the command being applied; a local variable would be allocated for each command
-	sub      int32 // how many changes the command being applied has made
-	work     int   // commands applied since the lock was last released
+	// Owned by the applier.
+	applying view     // of the command being applied; a local variable would be allocated for each command
+	sub      int32    // how many changes that command has made, which is the next sub-revision; 0 between commands
+	digester digester // of that command
+	work     int      // commands applied since the lock was last released; below workPerSlice between commands
 
 	isResponding      atomic.Bool  // see startResponse
 	largeCommandSteps atomic.Int64 // see LargeCommandSteps
 
-	digester digester // of the command being applied
-
-	pins   pins // has a lock of its own
-	gauges gauges
-
-	listeners []chan<- struct{} // see Notify
-
+	pins     pins // has a lock of its own
+	gauges   gauges
 	counters counters
-	observer func(c Command, rejection error, took time.Duration) // see Observe
+
+	listeners   []chan<- struct{}                                    // see Notify
+	authChanged chan<- struct{}                                      // see NotifyAuth
+	observer    func(c Command, rejection error, took time.Duration) // see Observe
 }
 
 var _ balsa.StateMachine[Command, Response] = (*Store)(nil)
 
-// state is the replicated state. Restore replaces it as a whole.
+// state is the applied state. Members that have applied the same commands have equal states, except for bytes and the
+// caches in backend. Restore replaces it as a whole.
 type state struct {
-	current   int64  // the revision of the last command that changed something
-	compacted int64  // the revision of the last compaction; -1: none
-	keys      *index // a view that was opened before a Restore keeps the old one
-	changes   changeLog
-	disk      *onDisk // nil: the keys are in memory
-	bytes     int64
-	members   map[uint64]MemberAttributes
-	leases    leases
-	alarms    alarms
-	auth      *auth.State // nil: there has never been an auth command
-	history   *History    // immutable; nil: there has never been a restore or a recovery
+	current   int64 // the revision of the last command that changed something; 1: none has
+	compacted int64 // the revision of the last compaction; -1: none
+
+	backend  *backend // has the keys; a view that was opened before a Restore keeps the old one
+	keyCount int      // number of keys that exist after the last change
+	bytes    int64    // the sum of Stored.Bytes of all versions that were ever added to this disk, trimmed or not
+
+	members    map[uint64]MemberAttributes
+	leases     leases
+	alarms     alarms
+	auth       *auth.State       // immutable; nil: there has never been an auth command
+	newHistory *NewHistoryStatus // immutable; nil: there has never been a restore or a recovery
 }
 
 // revisions is a store's current revision and its compaction revision.
@@ -74,14 +95,12 @@ func (s *Store) makeVisible() {
 		s.visibleAuth.Store(s.auth)
 		s.notifyAuth()
 	}
-	s.visible, s.visibleKeys = revisions{s.current, s.compacted}, s.keys.present
-	if s.disk != nil {
-		s.disk.visible.copyFrom(&s.state)
-	}
+	s.visible, s.visibleKeys = revisions{s.current, s.compacted}, s.keyCount
+	s.backend.visible.copyFrom(&s.state)
 	s.visibleCurrent.Store(s.current)
 	s.visibleCompacted.Store(s.compacted)
-	if s.visibleHistory.Load() != s.history { // last: readers that have waited for it must see the new revision
-		s.visibleHistory.Store(s.history)
+	if s.visibleNewHistory.Load() != s.newHistory { // last: readers that have waited for it must see the new revision
+		s.visibleNewHistory.Store(s.newHistory)
 	}
 }
 
@@ -89,7 +108,7 @@ func (s *Store) makeVisible() {
 const workPerSlice = 64
 
 // gauges holds the values that a server checks for each write, so that it need not wait for the lock. They are updated
-// after each command and each trim step.
+// after each commit and each trim step.
 type gauges struct {
 	bytes   atomic.Int64
 	leases  atomic.Int64
@@ -97,32 +116,15 @@ type gauges struct {
 }
 
 func (g *gauges) update(s *state) {
-	size := s.bytes
-	if s.disk != nil {
-		size -= s.disk.disk.Trimmed()
-	}
-	g.bytes.Store(size)
+	g.bytes.Store(s.bytes - s.backend.disk.Trimmed())
 	g.leases.Store(int64(len(s.leases.byID)))
 	g.alarmed.Store(len(s.visibleAlarms().active) > 0)
-}
-
-// New returns an empty store. As in etcd, it is at revision 1.
-func New() *Store {
-	return newStore(newState())
-}
-
-func newStore(initial state) *Store {
-	s := &Store{state: initial}
-	s.makeVisible()
-	s.gauges.update(&s.state)
-	return s
 }
 
 func newState() state {
 	return state{
 		current:   1,
 		compacted: -1,
-		keys:      &index{byKey: map[string]*chain{}},
 		members:   map[uint64]MemberAttributes{},
 		leases:    newLeases(),
 		alarms:    alarms{active: map[Alarm]alarmCauses{}},
@@ -138,23 +140,19 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	defer s.mu.Unlock()
 	defer s.notify()
 	defer func() { s.applying = view{} }() // it would keep a caller's context and a replaced state alive
-	changed := s.changes.len
 	var start time.Time
 	if s.observer != nil {
 		start = time.Now()
 	}
 	var finished time.Duration // when the last command finished, relative to start
-	if s.disk != nil {
-		defer s.disk.reader.close() // if the batch fails, Close would otherwise wait for the reader
-		if s.disk.takeMisses() {
-			batch = s.prefetching(batch)
-		}
+	d := s.backend
+	defer d.reader.close() // if the batch fails, Close would otherwise wait for the reader
+	if d.takeMisses() {
+		batch = s.prefetching(batch)
 	}
 	for entry := range batch {
-		if s.disk != nil {
-			if err := s.disk.checkIndex(entry.Index); err != nil {
-				return err
-			}
+		if err := d.checkIndex(entry.Index); err != nil {
+			return err
 		}
 		ctx, awaited := entry.Awaited()
 		response, dropped := s.applyCommand(entry.Command, meter{ctx: ctx, unawaited: !awaited})
@@ -165,33 +163,25 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 		if dropped != nil {
 			response = Response{Err: dropped}
 		}
-		if s.disk != nil {
-			if err := s.disk.recordApplied(entry.Index, entry.Term); err != nil {
-				return err
-			}
+		if err := d.recordApplied(entry.Index, entry.Term); err != nil {
+			return err
 		}
 		entry.Reply(response)
 		if s.work++; s.work >= workPerSlice {
 			s.yield()
 		}
 	}
-	if s.disk != nil {
-		compacted := s.visible.compacted
-		if err := s.commit(); err != nil {
-			return err
-		}
-		if s.visible.compacted != compacted {
-			s.trimAtOnce()
-		}
-		return nil
+	compacted := s.visible.compacted
+	if err := s.commit(); err != nil {
+		return err
 	}
-	// Trimming a change takes two steps. This is twice the steps for the changes of the batch, so writes cannot
-	// outrun it.
-	s.trim(max(trimPerBatch, 4*(s.changes.len-changed)))
+	if s.visible.compacted != compacted {
+		s.trimAtOnce()
+	}
 	return nil
 }
 
-// yield lets waiting readers have the lock. The command being applied may be half done.
+// yield lets waiting readers have the lock.
 func (s *Store) yield() {
 	s.work = 0
 	s.mu.Unlock()
@@ -201,9 +191,7 @@ func (s *Store) yield() {
 // applyCommand applies one command. The caller holds mu. If the memory budget is exhausted, dropped is that error: the
 // command is fully applied, but its response is incomplete.
 func (s *Store) applyCommand(c Command, m meter) (response Response, dropped error) {
-	if s.disk != nil {
-		s.prepareOnDisk(&c)
-	}
+	s.prepare(&c)
 	if err := c.checkKind(); err != nil {
 		return Response{Err: err}, nil
 	}
@@ -215,7 +203,7 @@ func (s *Store) applyCommand(c Command, m meter) (response Response, dropped err
 		return Response{Err: err}, nil
 	}
 	v := &s.applying
-	*v = view{s: s, keys: s.keys, disk: s.disk, revisions: revisions{s.current, s.compacted}, applying: true, meter: m}
+	*v = view{s: s, backend: s.backend, revisions: revisions{s.current, s.compacted}, applying: true, meter: m}
 	if s.auth != nil || c.Auth != nil || c.Caller != nil {
 		if err := v.permits(&c); err != nil {
 			return Response{Err: err}, nil
@@ -223,15 +211,7 @@ func (s *Store) applyCommand(c Command, m meter) (response Response, dropped err
 	}
 	response = v.command(&c)
 	v.endPacing()
-	// What the command wrote becomes visible here, all at once.
 	s.current, s.sub = v.current, 0
-	if s.disk == nil {
-		s.makeVisible()
-		s.gauges.update(&s.state)
-	}
-	if len(s.leases.detached) > 0 {
-		s.removeDetached()
-	}
 	return response, v.meter.err
 }
 
@@ -334,6 +314,6 @@ func sortMembers(byID map[uint64]MemberAttributes) []MemberAttributes {
 	return members
 }
 
-// Size returns the approximate size in bytes of all keys and their versions, in memory or on disk. It includes
+// Size returns the approximate size in bytes of all keys and their versions, before compression. It includes
 // compacted versions that are not freed yet, so members with equal state may report different sizes.
 func (s *Store) Size() int64 { return s.gauges.bytes.Load() }

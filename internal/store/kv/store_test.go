@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/balsa-raft/balsa"
 )
 
 // Short forms of commands and operations, for the tables below.
@@ -45,7 +42,7 @@ func getOp(key string, revision int64) Op {
 func txnOp(t TxnRequest) Op { return Op{Txn: &t} }
 
 func storeOf(commands ...Command) *Store {
-	s := New()
+	s := newStore()
 	for _, c := range commands {
 		mustApply(s, c)
 	}
@@ -97,7 +94,7 @@ func TestRevisions(t *testing.T) {
 			t.Errorf("%s: revision %d, %s; want %d, %s", test.name, current, dump(t, s, 0), test.current, test.want)
 		}
 	}
-	if _, compacted := New().Revision(); compacted != -1 {
+	if _, compacted := newStore().Revision(); compacted != -1 {
 		t.Errorf("an empty store is compacted at %d, want -1", compacted)
 	}
 }
@@ -106,10 +103,8 @@ func TestSubRevisions(t *testing.T) {
 	s := storeOf(put("x", ""), put("y", ""), txn(TxnRequest{Success: []Op{
 		putOp("b", ""), txnOp(TxnRequest{Success: []Op{putOp("a", "")}}), deleteOp("x", "z"), putOp("c", ""),
 	}}))
-	for key, sub := range map[string]int32{"b": 0, "a": 1, "x": 2, "y": 3, "c": 4} {
-		if v := s.keys.find(b(key)).latest; v.mod != 4 || v.sub != sub {
-			t.Errorf("%s has revision %d.%d, want 4.%d", key, v.mod, v.sub, sub)
-		}
+	if got, want := storedPositions(t, s), "x@2.0 y@3.0 b@4.0 a@4.1 -x@4.2 -y@4.3 c@4.4"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
@@ -296,7 +291,7 @@ func TestDeleteRange(t *testing.T) {
 	}
 	// The tombstone of a delete has no create revision and no version.
 	s := storeOf(put("a", "1"), del("a"))
-	if v := s.keys.find(b("a")).latest; v.create != 0 || v.number != 0 || v.value != nil || v.mod != 3 {
+	if v := storedVersions(t, s)[1]; v.create != 0 || v.number != 0 || v.value != nil || v.mod != 3 {
 		t.Errorf("the tombstone is %+v", v)
 	}
 }
@@ -516,19 +511,16 @@ func TestCompact(t *testing.T) {
 // tombstone from before that revision is removed. And the revision does not go back when the latest change is
 // compacted.
 func TestCompactKeepsTombstone(t *testing.T) {
+	for want, log := range map[string][]Command{
+		"-a@3.0": {put("a", "1"), del("a"), compact(3)},
+		"b@4.0":  {put("a", "1"), del("a"), put("b", "1"), compact(4)},
+		"a@4.0":  {put("a", "1"), del("a"), compact(3), put("a", "1"), compact(4)},
+	} {
+		if got := storedPositions(t, storeOf(log...)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
 	s := storeOf(put("a", "1"), del("a"), compact(3))
-	if c := s.keys.find(b("a")); c == nil || !c.latest.tombstone() || len(c.older.blocks) != 0 {
-		t.Errorf("after a compaction at the tombstone the key has %+v, want the tombstone", c)
-	}
-	s = storeOf(put("a", "1"), del("a"), put("b", "1"), compact(4))
-	if c := s.keys.find(b("a")); c != nil {
-		t.Errorf("after a compaction past the tombstone the key has %+v, want nothing", c)
-	}
-	s = storeOf(put("a", "1"), del("a"), compact(3), put("a", "1"), compact(4))
-	if c := s.keys.find(b("a")); c == nil || len(c.older.blocks) != 0 || s.changes.len != 1 {
-		t.Errorf("after the next compaction the key has %+v, want the put alone; %d changes", c, s.changes.len)
-	}
-	s = storeOf(put("a", "1"), del("a"), compact(3))
 	if current, _ := s.Revision(); current != 3 {
 		t.Errorf("the revision is %d after all was compacted, want 3", current)
 	}
@@ -537,91 +529,8 @@ func TestCompactKeepsTombstone(t *testing.T) {
 	}
 }
 
-// TestCompactFreesMemory: the batches after a compaction free the obsolete versions, even if they add more changes than
-// trimPerBatch. They free none while a read needs them.
-func TestCompactFreesMemory(t *testing.T) {
-	const keys, rounds = 100, 300
-	var log []balsa.Entry[Command, Response]
-	for i := range keys * rounds {
-		log = append(log, balsa.Entry[Command, Response]{Command: put(fmt.Sprint("key", i%keys), "0123456789")})
-	}
-	s := New()
-	s.Apply(slices.Values(log))
-	full := s.Size()
-	slow := s.begin()
-	slow.compacted = 1000 // a read that started when this was the compaction revision
-	slow.pause()
-	s.mu.RUnlock()
-	current, _ := s.Revision()
-	mustApply(s, compact(current))
-	s.Apply(slices.Values(log))
-	if held := s.Size(); held < full {
-		t.Errorf("a read is in progress and the size fell from %d to %d", full, held)
-	}
-	s.mu.RLock()
-	slow.end()
-	batches := 0
-	current, _ = s.Revision()
-	for ; s.changes.len > 1 && batches < 1000; batches++ { // the change at the compaction itself stays
-		applyOne(s, compact(current))
-	}
-	if want := s.keys.byKey["key1"].latest.bytes() + chainBytes + 5; s.Size() > want*keys {
-		t.Errorf("%d bytes are left of %d after %d batches, want at most %d", s.Size(), full, batches, want*keys)
-	}
-	if len(s.changes.blocks) > 2 {
-		t.Errorf("%d blocks of changes are left", len(s.changes.blocks))
-	}
-}
-
-// TestTrim: obsolete versions are freed in small steps without further commands, whether they belong to many keys or to
-// one.
-func TestTrim(t *testing.T) {
-	const versions = 100_000
-	for name, keys := range map[string]int{"a key": 1, "many keys": versions / 4} {
-		s := New()
-		for i := range versions {
-			s.apply(put(fmt.Sprint(i%keys), "0123456789"))
-		}
-		if s.Trim() {
-			t.Errorf("%s: there is something to trim before a compaction", name)
-		}
-		s.apply(compact(s.current))
-		calls, last := 1, s.Size()
-		for ; s.Trim(); calls++ {
-			if freed := last - s.Size(); freed > 20*versionsPerBlock*(versionBytes+10) {
-				t.Fatalf("%s: %d bytes are freed at once", name, freed)
-			}
-			last = s.Size()
-		}
-		kept := versionBytes + 10 + chainBytes + int64(len(fmt.Sprint(keys)))
-		if s.Size() > int64(keys)*kept || calls < 5 || s.changes.len > 1 {
-			t.Errorf("%s: %d bytes and %d changes are left after %d calls", name, s.Size(), s.changes.len, calls)
-		}
-		if s.Trim() {
-			t.Errorf("%s: Trim does not finish", name)
-		}
-	}
-}
-
-// TestTrimKeepsUp: even with large batches, superseded versions are freed as fast as new ones are written.
-func TestTrimKeepsUp(t *testing.T) {
-	s := New()
-	const perBatch = 4000
-	for range 20 {
-		var batch []Command
-		for i := range perBatch {
-			batch = append(batch, put(fmt.Sprint(i%10), ""))
-		}
-		current, _ := s.Revision()
-		s.Apply(slices.Values(entries(append(batch, compact(current+perBatch)))))
-	}
-	if s.changes.len > 2*perBatch {
-		t.Errorf("%d changes wait to be trimmed", s.changes.len)
-	}
-}
-
 func TestMembers(t *testing.T) {
-	s := New()
+	s := newStore()
 	urls := []string{"http://b"}
 	mustApply(s, Command{Publish: &MemberAttributes{ID: 2, Name: "two", ClientURLs: urls}})
 	mustApply(s, Command{Publish: &MemberAttributes{ID: 1, Name: "one"}})
@@ -652,7 +561,7 @@ func TestMembers(t *testing.T) {
 
 // TestOwnership: a caller may modify the bytes of a command, or the keys of a response, without affecting the store.
 func TestOwnership(t *testing.T) {
-	s := New()
+	s := newStore()
 	key, value := []byte("key"), []byte("value")
 	p := &PutRequest{Key: key, Value: value, PrevKV: true}
 	mustApply(s, Command{Put: p})

@@ -108,7 +108,7 @@ func (v *view) evalCompare(c *Compare) bool {
 
 func (v *view) evalRangeCompare(c *Compare) bool {
 	none, all := true, true
-	v.scan(c.Key, c.RangeEnd, v.current, c.Target == CompareValue, func(_ *chain, ver *version) bool {
+	v.scan(c.Key, c.RangeEnd, v.current, c.Target == CompareValue, func(_ string, ver *version) bool {
 		none = false
 		all = c.satisfiedBy(ver)
 		return all

@@ -2,35 +2,46 @@ package kv
 
 import "sync"
 
-// view is a consistent read view of the store. What it sees between begin and end does not change, although it releases
-// the lock periodically. It ignores versions newer than current, and pins those that it needs, so that trim keeps them.
+// view is a read transaction: it sees the store as of one revision, from begin to end. It holds Store.mu, but releases
+// it for each disk read, so commands, compactions and restores go on meanwhile. Three rules keep it consistent:
+//   - It ignores versions after current, so later commands do not affect it.
+//   - Before it first releases the lock it pins compacted, so Trim keeps all versions that it can see.
+//   - With the pin it takes a reference to its backend, so a Restore or Close does not close the disk under it.
 //
-// The command being applied has a view too. It alone changes the store, with versions of the revision after
-// s.current. No other view sees them before the command is done.
+// For example, a range begins at revision 10, with the last compaction at 5. While it reads the disk, revision 11
+// deletes all keys and is compacted. New reads at revision 10 now fail with ErrCompacted. This one still returns all
+// keys, because Trim stops at 5 until it ends. A get that the cache serves never releases the lock, and pins nothing.
 //
-// The view hides whether the keys are in memory or on disk. In memory, a chain has all versions of its key. A chain
-// that was read from disk has only the requested version.
+// The command being applied has a view too. It alone changes the store, with versions of revision s.current+1, which it
+// sees at once. It needs no pin, because Trim never passes the visible compaction.
+//
+// One goroutine at a time may use a view.
 type view struct {
-	s         *Store
-	keys      *index  // in memory
-	disk      *onDisk // nil: the keys are in memory
-	revisions         // the newest revision that it sees, and the last compaction
-	applying  bool    // it belongs to the command being applied, so the lock it holds is exclusive
-	pinned    bool
-	held      bool   // it holds a reference to the disk
-	ops       int    // number of operations run
-	ranges    uint64 // those of a transaction that have read a range
-	err       error  // a disk error, which invalidates everything that was read
-	meter     meter  // of the response
-	pacer     pacer
+	s       *Store
+	backend *backend // the store's when the view began
+	// revisions has the newest revision that the view sees, and the oldest at which it may read. A command's current
+	// rises by one with its first change.
+	revisions
+	applying bool // it belongs to the command being applied, so the lock that it holds is exclusive
 
-	reads      readWork
-	keysWanted int64 // if not zero, the scan in progress stops after that many keys
+	pinned bool // compacted is in s.pins
+	held   bool // it has a reference to backend; false in a pinned view only if the disk was already closed
 
-	reader *cachedReader // if not nil, it serves all disk reads: see shareReader
+	// err is the first disk error. Later reads return nothing, so everything that the view has read is invalid.
+	err    error
+	reader *cachedReader // if not nil, it serves all disk reads of a view that is not applying: see shareReader
+
+	meter      meter    // charges the response to the caller's memory budget
+	pacer      pacer    // makes a long scan take turns with others
+	reads      readWork // what a command's reads have scanned, for the scan limit
+	keysWanted int64    // if not zero, the scan in progress stops after that many keys, so a command copies no more
+
+	// For Counts.
+	ops    int    // operations run
+	ranges uint64 // range operations of a transaction
 }
 
-// scanChunk is how many keys a scan visits before it releases the lock: about 50 us.
+// scanChunk is how many keys a command copies from the disk at a time: about 50 us of work with the lock.
 const scanChunk = 256
 
 // begin opens a view of the visible state. The caller must call end.
@@ -40,7 +51,7 @@ func (s *Store) begin() view {
 }
 
 func (s *Store) viewLocked() view {
-	return view{s: s, keys: s.keys, disk: s.disk, revisions: s.visible}
+	return view{s: s, backend: s.backend, revisions: s.visible}
 }
 
 // beginExclusive opens a pinned view, and calls capture with the write lock held, so that capture sees the same state
@@ -61,12 +72,8 @@ func (v *view) end() {
 	v.endPacing()
 }
 
-// pause briefly releases the lock.
+// pause lets a waiting Apply have the lock. The view of a command does not call it.
 func (v *view) pause() {
-	if v.applying {
-		v.s.yield()
-		return
-	}
 	//mutant:skip kv-compaction-overtakes-a-read
 	v.pin()
 	v.s.mu.RUnlock()
@@ -92,7 +99,7 @@ func (v *view) pin() {
 	if !v.pinned {
 		v.s.pins.add(v.compacted)
 		v.pinned = true
-		v.held = v.disk != nil && v.disk.acquire()
+		v.held = v.backend.acquire()
 	}
 }
 
@@ -103,60 +110,30 @@ func (v *view) unpin() {
 		v.pinned = false
 	}
 	if v.held {
-		v.disk.release()
+		v.backend.release()
 		v.held = false
 	}
 }
 
-// at returns the version of a key at the revision, which is a tombstone if the key does not exist there. An on-disk
-// store loads the value only if value is true.
+// at returns the version of a key at the revision, which is a tombstone if the key does not exist there. Unless value
+// is true, the value may not be loaded.
 func (v *view) at(key []byte, revision int64, value bool) version {
-	if v.disk != nil {
-		return v.disk.find(v, string(key), revision, value)
-	}
-	if c := v.keys.find(key); c != nil {
-		if ver := c.newest(revision); ver != nil {
-			return *ver
-		}
-	}
-	return version{}
+	return v.backend.find(v, string(key), revision, value)
 }
 
-// scanKey is scan for one key.
-func (v *view) scanKey(key []byte, revision int64, value bool, visit func(*chain, *version) bool) {
-	var c *chain
-	if v.disk == nil {
-		c = v.keys.find(key)
-	} else {
-		c = &chain{key: string(key), latest: v.at(key, revision, value)}
-	}
-	if c != nil && c.at(revision) != nil {
-		visit(c, c.at(revision))
-	}
-}
+// keyVisitor receives a key with its version, which is valid until it returns. It reports whether to continue.
+type keyVisitor func(key string, ver *version) bool
 
-// scan calls visit with each key of a range that exists at the revision, in order, until visit returns false. An
-// on-disk store loads the values only if values is true.
-func (v *view) scan(key, rangeEnd []byte, revision int64, values bool, visit func(*chain, *version) bool) {
+// scan calls visit with each key of a range that exists at the revision, in order, until visit returns false. Unless
+// values is true, the values may not be loaded.
+func (v *view) scan(key, rangeEnd []byte, revision int64, values bool, visit keyVisitor) {
 	if len(rangeEnd) == 0 {
-		v.scanKey(key, revision, values, visit)
-		return
-	}
-	end, ok := endOf(key, rangeEnd)
-	if !ok {
-		return
-	}
-	if v.disk != nil {
-		v.disk.scan(v, string(key), end, revision, values, visit)
-		return
-	}
-	v.chains(string(key), func(c *chain) bool {
-		if end != "" && c.key >= end {
-			return false
+		if ver := v.at(key, revision, values); !ver.tombstone() {
+			visit(string(key), &ver)
 		}
-		ver := c.at(revision)
-		return ver == nil || visit(c, ver)
-	})
+	} else if end, ok := endOf(key, rangeEnd); ok {
+		v.backend.scan(v, string(key), end, revision, values, visit)
+	}
 }
 
 // endOf returns the upper bound of a multi-key range, or "" if it has none. It returns false if the range is empty.
@@ -168,41 +145,17 @@ func endOf(key, rangeEnd []byte) (end string, ok bool) {
 }
 
 // count counts the keys of a range that exist at the revision.
-func (v *view) count(key, rangeEnd []byte, revision int64) (n int64) {
-	if v.disk != nil && len(rangeEnd) > 0 {
-		end, ok := endOf(key, rangeEnd)
-		mayScan := revision < v.current // a disk keeps the counts of its current keys
-		if !ok || mayScan && v.isPaced() && !v.awaitTurn() {
-			return 0
-		}
-		return v.disk.count(v, string(key), end, revision)
+func (v *view) count(key, rangeEnd []byte, revision int64) int64 {
+	if len(rangeEnd) == 0 {
+		ver := v.at(key, revision, false)
+		return int64(presence(&ver))
 	}
-	v.scan(key, rangeEnd, revision, false, func(*chain, *version) bool {
-		n++
-		return true
-	})
-	return n
-}
-
-// chains calls visit with each chain from a key on, in order, until visit returns false. It is for keys in memory.
-func (v *view) chains(from string, visit func(*chain) bool) {
-	for more := true; more && v.pace(); {
-		more = false
-		n := 0
-		v.keys.ascend(from, func(c *chain) bool {
-			if n == scanChunk {
-				from, more = c.key, true
-				return false
-			}
-			n++
-			return visit(c)
-		})
-		v.pacer.uncounted += int64(n)
-		v.noteScanProgress()
-		if more {
-			v.pause()
-		}
+	end, ok := endOf(key, rangeEnd)
+	mayScan := revision < v.current // a disk keeps the counts of its current keys
+	if !ok || mayScan && v.isPaced() && !v.awaitTurn() {
+		return 0
 	}
+	return v.backend.count(v, string(key), end, revision)
 }
 
 // pins are the revisions at which views in progress may still read.

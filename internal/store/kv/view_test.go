@@ -9,7 +9,7 @@ import (
 // lock frees everything that no read has pinned. So the read must pin what it needs before it releases the lock.
 // Otherwise the keys that it has not reached yet would be missing from its response.
 func TestPinnedBeforeTheLockIsGivenUp(t *testing.T) {
-	s := New()
+	s := newStore()
 	read := s.begin()
 	s.pins.mu.Lock() // the read can pin nothing yet
 	goesOn, compaction := make(chan struct{}), make(chan struct{})

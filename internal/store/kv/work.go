@@ -32,7 +32,7 @@ func (v *view) rangeInTxn(r *RangeRequest) RangeResponse {
 	v.endResponse()
 	work, w := v.work()-before+int64(len(found.KVs)), &v.reads
 	w.total, w.longest = w.total+work, max(w.longest, work)
-	rescans := w.total - fair.FreeScans*max(w.longest, int64(v.s.keys.present))
+	rescans := w.total - fair.FreeScans*max(w.longest, int64(v.s.keyCount))
 	if rescans > readRescansMax && v.meter.ctx != nil && budget.Of(v.meter.ctx) != nil { // only a server has the limit
 		v.meter.err = cmp.Or(v.meter.err, fair.ErrScanLimit)
 	}

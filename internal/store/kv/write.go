@@ -1,6 +1,9 @@
 package kv
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+)
 
 // checkPut checks a put against what the view sees, before anything is written.
 func (v *view) checkPut(r *PutRequest) error {
@@ -29,12 +32,9 @@ func (v *view) put(r *PutRequest) *PutResponse {
 		v.startResponse()
 		defer v.endResponse()
 	}
-	c := v.latest(r.Key, r.PrevKV && v.meter.building() || r.IgnoreValue)
+	key := string(r.Key)
+	previous := v.backend.find(v, key, s.current+1, r.PrevKV && v.meter.building() || r.IgnoreValue)
 	next := version{create: s.current + 1, number: 1, lease: r.Lease}
-	var previous version // a tombstone if the key is not there
-	if c.latest.mod != 0 {
-		previous = c.latest
-	}
 	if !previous.tombstone() {
 		next.create, next.number = previous.create, previous.number+1
 	}
@@ -49,30 +49,16 @@ func (v *view) put(r *PutRequest) *PutResponse {
 		// A copy: the command's bytes are part of a larger buffer, which must not live as long as the value.
 		next.value = bytes.Clone(r.Value)
 	}
-	v.record(c, next)
+	v.record(key, &previous, next)
 	if !v.meter.building() {
 		return nil
 	}
 	response := &PutResponse{Revision: v.current}
-	if r.PrevKV && !previous.tombstone() && v.holdKey(c, &previous) {
-		kv := previous.keyValue([]byte(c.key))
+	if r.PrevKV && !previous.tombstone() && v.holdKey(key, &previous) {
+		kv := previous.keyValue([]byte(key))
 		response.PrevKV = &kv
 	}
 	return response
-}
-
-// latest returns a key with its latest version, for a new one to be recorded. The key need not exist.
-func (v *view) latest(key []byte, value bool) *chain {
-	if v.disk != nil {
-		return v.disk.latestOf(v, string(key), value)
-	}
-	c := v.keys.find(key)
-	if c == nil {
-		c = &chain{key: string(key)}
-		v.keys.add(c)
-		v.s.bytes += chainBytes + int64(len(c.key))
-	}
-	return c
 }
 
 // deleteRange deletes the keys of a range, in key order.
@@ -85,20 +71,21 @@ func (v *view) deleteRange(r *DeleteRangeRequest) *DeleteRangeResponse {
 		defer v.endResponse()
 	}
 	var copies arena
-	v.scan(r.Key, r.RangeEnd, v.s.current+1, r.PrevKV && v.meter.building(), func(c *chain, ver *version) bool {
+	v.scan(r.Key, r.RangeEnd, v.s.current+1, r.PrevKV && v.meter.building(), func(key string, ver *version) bool {
 		response.Deleted++
-		if r.PrevKV && v.holdKey(c, ver) {
-			response.PrevKVs = append(response.PrevKVs, ver.keyValue(copies.copy(c.key)))
+		if r.PrevKV && v.holdKey(key, ver) {
+			response.PrevKVs = append(response.PrevKVs, ver.keyValue(copies.copy(key)))
 		}
-		v.record(c, version{})
+		v.record(key, ver, version{})
 		return true
 	})
 	response.Revision = v.current
 	return response
 }
 
-// record adds a version to a chain, as the next change of the command's revision.
-func (v *view) record(c *chain, next version) {
+// record adds a version of a key whose latest version is before, as the next change of the command's revision. It may
+// commit the pending changes, so it must not be called while a reader is in use.
+func (v *view) record(key string, before *version, next version) {
 	s := v.s
 	next.mod, next.sub = s.current+1, s.sub
 	s.sub++
@@ -106,17 +93,18 @@ func (v *view) record(c *chain, next version) {
 		s.largeCommandSteps.Add(1)
 	}
 	v.current = next.mod
-	s.digester.version(c.key, &next)
-	s.keys.present += presence(&next) - presence(&c.latest)
-	if v.disk != nil {
-		v.disk.record(v, c, next)
-		return
+	s.digester.version(key, &next)
+	s.keyCount += presence(&next) - presence(before)
+	stored := next.stored()
+	s.bytes += stored.Bytes(len(key))
+	if next.lease != before.lease {
+		s.leases.markChanged(before.lease, next.mod)
+		//mutant:skip kv-new-key-of-a-lease-unnoticed
+		s.leases.markChanged(next.lease, next.mod)
 	}
-	if next.lease != c.latest.lease {
-		//mutant:skip kv-key-keeps-its-old-lease
-		s.leases.move(c, c.latest.lease, next.lease)
+	d := v.backend
+	d.addPending(&keyChange{key: key, now: next, before: *before})
+	if d.bytes-d.start.pending >= d.partBytes {
+		v.err = cmp.Or(v.err, s.commitPart())
 	}
-	c.push(next)
-	s.bytes += next.bytes()
-	s.changes.push(change{revision: next.mod, chain: c})
 }

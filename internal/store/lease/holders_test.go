@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -53,7 +54,7 @@ type holder struct {
 const ttlMax = 4
 
 func newHolders(s environment) *holders {
-	return &holders{environment: s, truth: kv.New(), byID: make(map[int64]*holder)}
+	return &holders{environment: s, truth: memdisk.NewStore(), byID: make(map[int64]*holder)}
 }
 
 // chance returns true with the given probability in percent.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -23,7 +24,10 @@ type pair struct {
 }
 
 func newPair(t *testing.T) *pair {
-	p := &pair{lagging: &harness{t: t, store: kv.New(), term: 1}, leader: &harness{t: t, store: kv.New(), term: 2}}
+	p := &pair{
+		lagging: &harness{t: t, store: teststore.New(t), term: 1},
+		leader:  &harness{t: t, store: teststore.New(t), term: 2},
+	}
 	p.committed = renewal.Committed{AppliedStore: p.lagging.store, Backlog: &renewal.Backlog{}}
 	p.observer = p.committed.Backlog.Observe(balsa.Linearizable)
 	p.lagging.Lessor = New(Config{Member: 1, Rand: rand.New(rand.NewPCG(1, 1))}, p.committed)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -27,7 +28,7 @@ type harness struct {
 }
 
 func newHarness(t testing.TB, ttl int64, leases int) *harness {
-	a := &harness{t: t, store: kv.New(), term: 1}
+	a := &harness{t: t, store: teststore.New(t), term: 1}
 	a.Lessor = New(Config{Member: 1, Rand: rand.New(rand.NewPCG(1, 1))}, withoutBacklog{a.store})
 	for id := range leases {
 		a.do(kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: int64(id) + 1, TTL: ttl}})

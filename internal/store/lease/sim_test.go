@@ -10,6 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/sim"
@@ -35,7 +37,7 @@ func simulate(t *testing.T, workload string) {
 		t.Fatal(err)
 	}
 	sim.Test(t, sim.Machine[kv.Command, kv.Response]{
-		New: func() balsa.StateMachine[kv.Command, kv.Response] { return kv.New() },
+		New: func() balsa.StateMachine[kv.Command, kv.Response] { return teststore.Volatile(memdisk.NewStore()) },
 		Command: func(r *rand.Rand) kv.Command {
 			return kv.Command{Put: &kv.PutRequest{Key: []byte{'A' + byte(r.IntN(20))}}}
 		},

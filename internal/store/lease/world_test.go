@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -214,7 +215,7 @@ func (m *member) clock() time.Duration { return time.Duration(float64(m.w.now)*m
 
 func (m *member) start() {
 	m.life++
-	m.store, m.applied, m.waiting, m.leads = kv.New(), 0, nil, 0
+	m.store, m.applied, m.waiting, m.leads = memdisk.NewStore(), 0, nil, 0
 	m.asked = make(map[*Renewal]func(*Renewal))
 	m.known, m.committed = len(m.w.log), renewal.Committed{AppliedStore: m.store, Backlog: &renewal.Backlog{}}
 	m.observer = m.committed.Backlog.Observe(balsa.Linearizable)

@@ -9,10 +9,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// slowDisk makes a store in memory look like one on disk, whose reads end when the test says so.
+// slowDisk makes previous values look uncached, and ends their reads when the test says so.
 type slowDisk struct {
 	kv.Follower
 	isCached func(key string) bool
@@ -86,7 +87,7 @@ func (d *slowDisk) Read(values []kv.UnreadValue) error {
 
 // onSlowDisk returns a stream that watches the keys with previous values, and a function that puts a key.
 func onSlowDisk(t *testing.T, keys ...string) (*Stream, *slowDisk, func(key, value string)) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(store)
 	disk, s := newSlowDisk(hub), hub.NewStream(1<<20)
 	for _, key := range keys {

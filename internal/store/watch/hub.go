@@ -48,6 +48,7 @@ type Hub struct {
 
 	mu         sync.Mutex
 	follower   kv.Follower
+	callbacks  callbacks
 	notified   int64 // the streams are marked for all events up to this revision
 	interests  ranges[*interest]
 	streams    map[*Stream]int // streams with watchers, and how many each has
@@ -61,6 +62,14 @@ type Hub struct {
 	loadingBytes int                     // of these loads
 
 	counters counters
+}
+
+// callbacks are the hub's methods that its follower calls. They are bound once, or each advance would allocate them,
+// and Create advances for each watcher.
+type callbacks struct {
+	previous    kv.Previous
+	visit       func(*kv.Event)
+	visitLazily func(e *kv.Event, unreadBytes int)
 }
 
 // freshEvent is an event from the store.
@@ -80,6 +89,7 @@ func NewHub(h Store) *Hub {
 		firstLoads: semaphore.New(loadsMax), extraLoads: semaphore.New(loadsMax),
 		queues: map[keyRange]*loadQueue{}, tail: tail{max: tailBytesMax},
 	}
+	hub.callbacks = callbacks{hub.wantsPrevious, func(e *kv.Event) { hub.dispatch(e, 0) }, hub.dispatch}
 	for i := range hub.shared.fillLocks {
 		hub.shared.fillLocks[i] = semaphore.New(1)
 	}
@@ -142,22 +152,15 @@ func (h *Hub) advance() {
 
 // follow dispatches the new changes. If some lack their previous values, it returns a pin, which the caller releases.
 func (h *Hub) follow() (revision int64, pin *sharedPin, err error) {
-	if current, _ := h.history.Revision(); current == h.notified { // Create asks for each watcher
-		return current, nil, nil
-	}
-	return h.followChanges()
-}
-
-func (h *Hub) followChanges() (revision int64, pin *sharedPin, err error) {
 	if h.interests.len == 0 {
 		revision, err = h.follower.Next(nil, nil) // skip the changes: no stream watches them
 		return revision, nil, err
 	}
 	if h.background == nil {
-		revision, err = h.follower.Next(h.wantsPrevious, func(e *kv.Event) { h.dispatch(e, 0) })
+		revision, err = h.follower.Next(h.callbacks.previous, h.callbacks.visit)
 		return revision, nil, err
 	}
-	revision, values, err := h.follower.NextLazily(h.wantsPrevious, h.dispatch)
+	revision, values, err := h.follower.NextLazily(h.callbacks.previous, h.callbacks.visitLazily)
 	if values != nil {
 		pin = &sharedPin{PinnedValues: values}
 		pin.users.Store(1)

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // smallHub returns a store, and a stream whose hub keeps about 40 events and reads 4 at a time.
 func smallHub() (*kv.Store, *Stream) {
-	store := kv.New()
+	store := memdisk.NewStore()
 	hub := NewHub(store)
 	hub.tail.max, hub.window.matches = 5000, 4
 	return store, hub.NewStream(1 << 20)

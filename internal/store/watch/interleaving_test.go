@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -43,7 +44,7 @@ func (h *pausingHistory) EventsIn(
 // and 3.
 func interleave(key string, advances bool, test func(*kv.Store, *Stream)) {
 	for at, pauses := 1, 1; at <= pauses; at++ {
-		h := &pausingHistory{Store: kv.New(), pause: func() {}}
+		h := &pausingHistory{Store: memdisk.NewStore(), pause: func() {}}
 		hub := NewHub(h)
 		apply(h.Store, put("a", "1"), put("a", "2"))
 		pauses = 0
@@ -116,7 +117,7 @@ func TestProgressDuringAnUnwatchedWrite(t *testing.T) {
 
 // TestRestoreIsPublishedAfterTheMarks: a stream that is not woken yet would report progress past the restored events.
 func TestRestoreIsPublishedAfterTheMarks(t *testing.T) {
-	store, ahead := kv.New(), kv.New()
+	store, ahead := memdisk.NewStore(), memdisk.NewStore()
 	hub := NewHub(store)
 	s := hub.NewStream(1 << 20)
 	_, before, err := s.Create(Request{Key: []byte("a")})

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -28,7 +29,7 @@ func (r *fakeBudget) Take(bytes int64) bool {
 // largeDelete returns a stream with these watchers of a store in which 20 MiB were deleted at revision 42.
 func largeDelete(t *testing.T, budget Budget, watchers ...Request) *Stream {
 	const keys = 40
-	store := kv.New()
+	store := teststore.New(t)
 	for i := range keys {
 		apply(store, put(fmt.Sprintf("k%02d", i), strings.Repeat("x", 512<<10)))
 	}
@@ -113,7 +114,7 @@ func TestRevisionIsSplitAmongWatchers(t *testing.T) {
 // alternate with deletes, so no two events of a watcher are neighbors.
 func TestFanOutSharesEvents(t *testing.T) {
 	const keys, watchers = 2000, 200
-	store := kv.New()
+	store := teststore.New(t)
 	var ops []kv.Op
 	for i := range keys {
 		key := fmt.Sprintf("k%04d", i)
@@ -166,7 +167,7 @@ func (c *countingStore) EventsIn(
 // TestSmallEventsFlowWithoutBudget: a watcher that waits for memory neither holds up small events of its stream, nor
 // reads the store at each attempt.
 func TestSmallEventsFlowWithoutBudget(t *testing.T) {
-	store := &countingStore{Store: kv.New()}
+	store := &countingStore{Store: teststore.New(t)}
 	apply(store.Store, put("a", "1"), put("a", strings.Repeat("x", 100<<10)))
 	hub, budget := NewHub(store), &fakeBudget{all: 100 << 20}
 	hub.SetBudget(budget)
@@ -189,7 +190,7 @@ func TestSmallEventsFlowWithoutBudget(t *testing.T) {
 
 // TestReadAheadLeavesBudget: unsynced watchers whose clients do not read leave most of the budget to the others.
 func TestReadAheadLeavesBudget(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	for range 100 {
 		apply(store, put("a", strings.Repeat("x", 3<<10)))
 	}
@@ -214,7 +215,7 @@ func (unreadable) EventsIn(string, string, int64, int64, kv.Previous, func(*kv.E
 
 // TestUnreadableStore: Next returns, or the server could not shut down.
 func TestUnreadableStore(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	apply(store, put("a", "1"))
 	s := NewHub(unreadable{store}).NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a"), Start: 1})
@@ -225,7 +226,7 @@ func TestUnreadableStore(t *testing.T) {
 
 // TestTailKeepsWhatIsUnread: the hub holds events for a stream that lags, and frees them once it has read them.
 func TestTailKeepsWhatIsUnread(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(store)
 	s := hub.NewStream(1 << 20)
 	defer s.Close()

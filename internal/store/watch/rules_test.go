@@ -9,13 +9,14 @@ import (
 	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestServersHub: a server takes a stream for idle if it is not woken and not reading, up to the notified revision.
 func TestServersHub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := kv.New()
+		store := teststore.New(t)
 		hub := NewHub(store)
 		hub.ReadInBackground()
 		s := hub.NewStream(1 << 20)
@@ -73,7 +74,7 @@ func TestTick(t *testing.T) {
 // TestProgressAfterARestore must not pass the events that the restore has brought, nor those still in the tail.
 func TestProgressAfterARestore(t *testing.T) {
 	for _, hasUnread := range []bool{false, true} {
-		store, ahead := kv.New(), kv.New()
+		store, ahead := teststore.New(t), teststore.New(t)
 		s := NewHub(store).NewStream(1 << 20)
 		create(t, s, Request{Key: []byte("a"), Progress: true})
 		if hasUnread {
@@ -230,7 +231,7 @@ func TestWindowLimits(t *testing.T) {
 		{window{3, unlimited, 2 * bytes}, "a", false, 2},
 		{window{3, unlimited, 2 * bytes}, "a", true, 2 * backgroundWindows},
 	} {
-		store := kv.New()
+		store := teststore.New(t)
 		for range 20 {
 			apply(store, put("a", ""))
 		}
@@ -256,7 +257,7 @@ func TestLimitsFollowTheBudget(t *testing.T) {
 		{1, int(floorsDefault.tail), readersMin}, {2 << 20, 512 << 10, readersMin},
 		{8 * readerBytes, tailBytesMax, 8}, {1 << 40, tailBytesMax, readersMax},
 	} {
-		hub := NewHub(kv.New())
+		hub := NewHub(teststore.New(t))
 		hub.SetBudget(nil)
 		hub.SetBudget(&fakeBudget{all: test.capacity})
 		if hub.Advance(); hub.tail.max != test.tail || cap(hub.readers) != test.readers {
@@ -297,7 +298,7 @@ func TestCancelAbandonsOnlyItsOwnRead(t *testing.T) {
 	}
 }
 
-// allKeys also visits the keys outside a watcher's range, as a store on disk may.
+// allKeys also visits the keys outside a watcher's range, as a store may.
 type allKeys struct{ *kv.Store }
 
 func (s allKeys) EventsIn(_, _ string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
@@ -321,7 +322,7 @@ func (h *brokenHistory) EventsIn(
 
 // TestReadFailsAfterASharedWindow: the watcher must not skip the revisions that the window lacks.
 func TestReadFailsAfterASharedWindow(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	history := &brokenHistory{store, 3}
 	hub := NewHub(history)
 	apply(store, put("a", "1"))
@@ -395,7 +396,7 @@ func (f restoredFollower) Next(kv.Previous, func(*kv.Event)) (int64, error) {
 // TestRestoreKeepsUnreadEvents, and repeats none that were read.
 func TestRestoreKeepsUnreadEvents(t *testing.T) {
 	for _, hasRead := range []bool{false, true} {
-		store := kv.New()
+		store := teststore.New(t)
 		s := NewHub(store).NewStream(1 << 20)
 		create(t, s, Request{Key: []byte("a"), Progress: true})
 		apply(store, put("a", "1"), put("a", "2"))
@@ -450,7 +451,7 @@ func TestReadHoldsItsMemory(t *testing.T) {
 	}
 }
 
-// askingHistory records for which keys a read wants previous values. A store on disk reads no others.
+// askingHistory records for which keys a read wants previous values. A store reads no others.
 type askingHistory struct {
 	Store
 	wanted []string
@@ -465,7 +466,7 @@ func (h *askingHistory) EventsIn(
 
 func TestReplayAsksForItsPreviousValues(t *testing.T) {
 	for previous, want := range map[bool][]string{true: {"a"}, false: nil} {
-		history := &askingHistory{Store: kv.New()}
+		history := &askingHistory{Store: teststore.New(t)}
 		s := NewHub(history).NewStream(1 << 20)
 		create(t, s, Request{Key: []byte("a"), Start: 1, Previous: previous})
 		drain(t, s)
@@ -475,7 +476,7 @@ func TestReplayAsksForItsPreviousValues(t *testing.T) {
 
 // TestCancellationNamesTheRevision after the one that never fits, and not after the first that was examined.
 func TestCancellationNamesTheRevision(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(allKeys{store})
 	hub.SetBudget(&fakeBudget{all: 1})
 	hub.floors = floors{}

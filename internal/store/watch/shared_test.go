@@ -5,12 +5,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 )
 
 // TestStreamsShareWindows: streams that resume the same range read the store once, and get what they would get alone.
 func TestStreamsShareWindows(t *testing.T) {
-	store := &countingStore{Store: kv.New()}
+	store := &countingStore{Store: teststore.New(t)}
 	for i := range 300 {
 		apply(store.Store, put(fmt.Sprint("k", i%7), fmt.Sprint(i)), del(fmt.Sprint("k", i%11)))
 	}

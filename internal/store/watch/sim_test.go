@@ -10,6 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/sim"
 )
@@ -31,15 +33,16 @@ func TestSimulatedReplicas(t *testing.T) {
 	}
 }
 
-// observedStore reports the snapshots that it restores.
+// observedStore reports the snapshots that it restores. It does not resume from its disk.
 type observedStore struct {
-	*kv.Store
+	balsa.StateMachine[kv.Command, kv.Response]
+	store     func() *kv.Store // a function, as in teststore.Volatile
 	onRestore func(*observedStore)
 }
 
 func (s *observedStore) Restore(r io.Reader) error {
 	s.onRestore(s)
-	return s.Store.Restore(r)
+	return s.StateMachine.Restore(r)
 }
 
 // simulate returns the member of each watch that was open while a snapshot was restored.
@@ -53,10 +56,13 @@ func simulate(t *testing.T, workload string) (restored []balsa.NodeID) {
 		}
 	}
 	sim.Test(t, sim.Machine[kv.Command, kv.Response]{
-		New:     func() balsa.StateMachine[kv.Command, kv.Response] { return &observedStore{kv.New(), onRestore} },
+		New: func() balsa.StateMachine[kv.Command, kv.Response] {
+			s := memdisk.NewStore()
+			return &observedStore{teststore.Volatile(s), func() *kv.Store { return s }, onRestore}
+		},
 		Command: randomCommand,
 		Model: func() func(balsa.Entry[kv.Command, kv.Response]) kv.Response {
-			now = &simulated{truth: kv.New(), hubs: map[*process]*Hub{}}
+			now = &simulated{truth: memdisk.NewStore(), hubs: map[*process]*Hub{}}
 			now.follower = now.truth.Follow()
 			return now.commit
 		},
@@ -122,7 +128,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (response kv.
 
 // Start implements sim.Companion. Each process has a hub that polls the store.
 func (s *simulated) Start(p *process) {
-	s.hubs[p] = NewHub(p.Machine().(*observedStore).Store)
+	s.hubs[p] = NewHub(p.Machine().(*observedStore).store())
 	var look func()
 	look = func() {
 		s.hubs[p].Advance()

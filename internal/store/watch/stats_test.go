@@ -3,12 +3,13 @@ package watch
 import (
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestStats: the numbers that streams report add up, and are zero when all streams are closed.
 func TestStats(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	h := NewHub(store)
 	put := func(n int) {
 		t.Helper()

@@ -12,6 +12,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -107,7 +109,7 @@ func expect(t *testing.T, what string, got []string, want ...string) {
 }
 
 func TestWatch(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(store)
 	apply(store, put("a", "1"), put("b", "1"), put("a", "2")) // revisions 2 to 4
 	s := hub.NewStream(1 << 20)
@@ -143,7 +145,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestCreateRejects(t *testing.T) {
-	hub := NewHub(kv.New())
+	hub := NewHub(teststore.New(t))
 	s := hub.NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a"), ID: 7})
 	if _, _, err := s.Create(Request{Key: []byte("b"), ID: 7}); err != ErrDuplicateID {
@@ -161,7 +163,7 @@ func TestCreateRejects(t *testing.T) {
 // TestProgressRequestsAreBounded: a client that requests progress repeatedly, while it is catching up, eventually gets
 // a response.
 func TestProgressRequestsAreBounded(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	s := NewHub(store).NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a")})
 	for range 10 * progressRequestsMax {
@@ -177,7 +179,7 @@ func TestProgressRequestsAreBounded(t *testing.T) {
 
 // TestCompactedPast: a watcher that starts before the last compaction is notified, even if its key has not changed.
 func TestCompactedPast(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(store)
 	apply(store, put("a", "1"), put("a", "2"), put("a", "3"), compact(3))
 	s := hub.NewStream(1 << 20)
@@ -190,7 +192,7 @@ func TestCompactedPast(t *testing.T) {
 // TestCurrentWatcherOutrunsCompaction: a watcher receives a change although it is compacted before any stream
 // could read it.
 func TestCurrentWatcherOutrunsCompaction(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(store)
 	s := hub.NewStream(1 << 20)
 	create(t, s, Request{Key: []byte("a")})
@@ -201,7 +203,7 @@ func TestCurrentWatcherOutrunsCompaction(t *testing.T) {
 
 // TestResponsesAreCutBetweenRevisions: a client with a message limit of 4 MiB can receive four writes of 1.2 MB.
 func TestResponsesAreCutBetweenRevisions(t *testing.T) {
-	store := kv.New()
+	store := teststore.New(t)
 	hub := NewHub(store)
 	value := string(make([]byte, 400<<10))
 	for i := range 4 {
@@ -285,7 +287,7 @@ type watched struct {
 }
 
 func newWorld(t *testing.T, seed int64) *world {
-	w := &world{T: t, Rand: rand.New(rand.NewSource(seed)), store: kv.New()}
+	w := &world{T: t, Rand: rand.New(rand.NewSource(seed)), store: memdisk.NewStore()}
 	w.hub = NewHub(w.store)
 	if seed >= 100 {
 		w.disk = newSlowDisk(w.hub)
@@ -419,7 +421,7 @@ func (w *world) write() {
 
 // restore restores the store from a snapshot of another store that is further ahead, as happens to a member that lags.
 func (w *world) restore() {
-	ahead := &world{T: w.T, Rand: w.Rand, store: kv.New()}
+	ahead := &world{T: w.T, Rand: w.Rand, store: memdisk.NewStore()}
 	if err := ahead.store.Restore(bytes.NewReader(snapshot(w.T, w.store))); err != nil {
 		w.Fatal(err)
 	}

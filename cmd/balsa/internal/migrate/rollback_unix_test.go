@@ -17,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -45,7 +46,7 @@ func runMember(t *testing.T, dir string, state *kv.Store) {
 		if _, err := backup.Restore(config, state, backup.RestoreOptions{KeepRevisions: true}); err != nil {
 			t.Fatal(err)
 		}
-		n, err := node.Open(t.Context(), config, storemachine.New(teststore.NewDurable(t)))
+		n, err := node.Open(t.Context(), config, storemachine.New(teststore.New(t)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +205,7 @@ func TestTokenOfARollback(t *testing.T) {
 
 func storeAfter(t *testing.T, commands ...kv.Command) *kv.Store {
 	t.Helper()
-	s := kv.New()
+	s := memdisk.NewStore()
 	for i, c := range commands {
 		var response kv.Response
 		entry := balsa.NewEntry(balsa.Index(i+1), 1, c, func(r kv.Response) { response = r })

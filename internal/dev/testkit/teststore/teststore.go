@@ -2,6 +2,8 @@
 package teststore
 
 import (
+	"io"
+	"iter"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
@@ -16,12 +18,6 @@ const cacheBytes = 16 << 20
 // New returns an empty store, and closes it when the test ends. Closing waits for all reads and snapshots. The store
 // works only while it is called, so it needs no clock. In a testing/synctest bubble, pass the bubble's t.
 func New(t testing.TB) *kv.Store {
-	t.Helper()
-	return NewDurable(t).Store
-}
-
-// NewDurable is New for a node that resumes from the store.
-func NewDurable(t testing.TB) kv.DurableStore {
 	t.Helper()
 	s, err := kv.Open(NewDisk(t), cacheBytes)
 	if err != nil {
@@ -46,7 +42,16 @@ func NewDisk(t testing.TB) kv.Disk {
 // Volatile hides the methods by which a store resumes from its disk. A node then keeps the state in snapshots and the
 // log, so a test can restart it with a new, empty store.
 func Volatile(s *kv.Store) balsa.StateMachine[kv.Command, kv.Response] {
-	return struct {
-		balsa.StateMachine[kv.Command, kv.Response]
-	}{s}
+	return volatile{func() *kv.Store { return s }}
 }
+
+// volatile holds the store in a function, because a node rejects a wrapper whose field has methods that it hides.
+type volatile struct{ store func() *kv.Store }
+
+func (v volatile) Apply(batch iter.Seq[balsa.Entry[kv.Command, kv.Response]]) error {
+	return v.store().Apply(batch)
+}
+
+func (v volatile) Snapshot() (func(io.Writer) error, error) { return v.store().Snapshot() }
+
+func (v volatile) Restore(r io.Reader) error { return v.store().Restore(r) }

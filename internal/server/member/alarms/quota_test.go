@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
@@ -120,7 +121,7 @@ func inQuotaTest(t *testing.T, test func(q *quotaTest)) {
 func inQuotaTestOf(t *testing.T, prepare func(*Quota), test func(q *quotaTest)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		n := &localNode{st: kv.New()}
+		n := &localNode{st: memdisk.NewStore()}
 		n.set(1, false)
 		n.connect()
 		// The store has the level from its first command on, so no member is asked.

@@ -82,8 +82,8 @@ func TestPublishRetries(t *testing.T) {
 		Settings: &settings.Settings{Name: "default"}, ClientURLs: []string{"http://localhost:2379"},
 		ID: 1,
 	}
-	durable := teststore.NewDurable(t)
-	st := durable.Store
+	durable := teststore.New(t)
+	st := durable
 	inner, err := node.Open(t.Context(), node.Config{
 		Dir: t.TempDir(), ID: 1, Members: []node.Member{{ID: 1, Address: "localhost:2380"}}, Listen: "127.0.0.1:0",
 		HeartbeatInterval: 10 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond, Logger: config.Logger,

@@ -84,7 +84,7 @@ func (s *Starter) IsDue() bool {
 	if s == nil {
 		return false
 	}
-	history := s.Store.History()
+	history := s.Store.NewHistoryStatus()
 	//mutant:false 2 force-continues-the-old-history
 	return history.IsDue() || s.isForcedFrom(history.Cluster)
 }
@@ -275,7 +275,7 @@ func (s *Starter) eraseEvidence() {
 
 // situation combines the evidence of other members with this member's state.
 func (s *Starter) situation(heard map[balsa.NodeID]Evidence) situation {
-	history, own := s.Store.History(), s.evidence()
+	history, own := s.Store.NewHistoryStatus(), s.evidence()
 	st := s.Node.Status() // after the history, whose term it bounds
 	now := situation{
 		isRestored: history.IsDue(), isForced: s.isForcedFrom(history.Cluster),
@@ -305,7 +305,7 @@ func (s *Starter) start(ctx context.Context, v verdict, now situation) error {
 	}
 	old, _ := s.Store.Revision()
 	source, floor := max(old, now.archived), max(old, now.archived)
-	if history := s.Store.History(); history.IsDue() {
+	if history := s.Store.NewHistoryStatus(); history.IsDue() {
 		old, source = history.DueFrom, history.DueFrom
 	}
 	var isSure bool

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -46,7 +47,7 @@ func TestStart(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			node, files := soleNode{Store: kv.New()}, memfs.New()
+			node, files := soleNode{Store: memdisk.NewStore()}, memfs.New()
 			_, err := node.Propose(t.Context(), kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 60}})
 			check(err)
 			if test.isRestored {

@@ -36,7 +36,7 @@ type report struct {
 
 func (s *Starter) report() report {
 	r := report{Evidence: s.evidence(), IsChecking: !s.IsOpen()}
-	r.History = s.Store.History().Cluster // includes the result of a check that has ended
+	r.History = s.Store.NewHistoryStatus().Cluster // includes the result of a check that has ended
 	return r
 }
 
@@ -154,7 +154,7 @@ func (s *Starter) awaitLeader(ctx context.Context) error {
 		switch r, responds := s.exchange(ctx, st.Leader); {
 		case responds && r.IsChecking:
 			deadline, isChecking = time.Now().Add(s.Peers.Timeout(st.Leader, askTimeout)), true
-		case responds && r.History != s.Store.History().Cluster:
+		case responds && r.History != s.Store.NewHistoryStatus().Cluster:
 			_, err := s.Node.Read(ctx, balsa.Linearizable)
 			return err
 		case responds:

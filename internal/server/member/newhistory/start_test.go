@@ -25,13 +25,13 @@ type fixedMember struct {
 	alone
 	part.Store
 	revision        int64
-	history         kv.History
+	history         kv.NewHistoryStatus
 	raftErr, cmdErr error
 	proposed        []kv.NewHistoryRequest
 }
 
-func (m *fixedMember) Revision() (current, compacted int64) { return m.revision, 1 }
-func (m *fixedMember) History() kv.History                  { return m.history }
+func (m *fixedMember) Revision() (current, compacted int64)  { return m.revision, 1 }
+func (m *fixedMember) NewHistoryStatus() kv.NewHistoryStatus { return m.history }
 
 func (m *fixedMember) Propose(_ context.Context, c kv.Command) (node.Result[kv.Response], error) {
 	m.proposed = append(m.proposed, *c.NewHistory)
@@ -50,17 +50,19 @@ func (m *fixedMember) starter(t *testing.T, forced datadir.Forced) *Starter {
 func TestRequest(t *testing.T) {
 	const source, bumped = 1000, 1000 + revclock.Margin
 	for name, test := range map[string]struct {
-		history    kv.History
+		history    kv.NewHistoryStatus
 		forced     datadir.Forced
 		source     int64 // zero if no history is due
 		endsLeases bool
 	}{
-		"an earlier restore":               {history: kv.History{Cluster: 8}},
-		"a member of a restored cluster":   {history: kv.History{Cluster: 7}},
-		"forced, and started by a peer":    {history: kv.History{Cluster: 8}, forced: datadir.Forced{From: 7}},
-		"forced after an earlier restore":  {kv.History{Cluster: 7}, datadir.Forced{From: 7}, bumped, true},
-		"restored with a bump":             {history: kv.History{DueFrom: source}, source: source},
-		"restored, and a force has failed": {kv.History{DueFrom: source}, datadir.Forced{From: 8}, source, false},
+		"an earlier restore":              {history: kv.NewHistoryStatus{Cluster: 8}},
+		"a member of a restored cluster":  {history: kv.NewHistoryStatus{Cluster: 7}},
+		"forced, and started by a peer":   {history: kv.NewHistoryStatus{Cluster: 8}, forced: datadir.Forced{From: 7}},
+		"forced after an earlier restore": {kv.NewHistoryStatus{Cluster: 7}, datadir.Forced{From: 7}, bumped, true},
+		"restored with a bump":            {history: kv.NewHistoryStatus{DueFrom: source}, source: source},
+		"restored, and a force has failed": {
+			kv.NewHistoryStatus{DueFrom: source}, datadir.Forced{From: 8}, source, false,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(time.Date(2026, time.January, 1, 1, 0, 0, 0, time.UTC))) // between source and bumped
@@ -116,7 +118,7 @@ func TestWhenACopyBecomesTheOriginal(t *testing.T) {
 	if got := start(&fixedMember{}, original); got != datadir.IsOriginal {
 		t.Fatalf("after its first start, the provenance is %d", got)
 	}
-	due := kv.History{DueFrom: 5}
+	due := kv.NewHistoryStatus{DueFrom: 5}
 	for m, want := range map[*fixedMember]datadir.Provenance{
 		{}: datadir.IsOriginal, {history: due}: datadir.IsOriginal,
 		{history: due, raftErr: errors.New("failed")}: datadir.IsCopy,

@@ -65,7 +65,7 @@ type Store interface {
 	Counts() kv.Counts
 	LargeCommandSteps() int64
 	// History returns what the store records of a restore or a recovery.
-	History() kv.History
+	NewHistoryStatus() kv.NewHistoryStatus
 }
 
 // LeasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -42,7 +43,7 @@ func (n *forcedNode) Read(_ context.Context, level balsa.ReadConsistency) (balsa
 func TestReadsWaitForTheNewHistory(t *testing.T) {
 	for _, hasServedState := range []bool{false, true} {
 		for _, serializable := range []bool{false, true} {
-			n := &forcedNode{store: kv.New(), applied: 2}
+			n := &forcedNode{store: memdisk.NewStore(), applied: 2}
 			found := newhistory.Directory{Forced: datadir.Forced{From: 7}}
 			history := newhistory.New(nodetest.Given{Store: n.store, Node: n}.Base(), found, nil)
 			b := New(nodetest.Given{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -15,7 +16,7 @@ import (
 // TestLeasesGetFull: a lease accepts keys until its expiry would need more memory than there is, plus a few more.
 func TestLeasesGetFull(t *testing.T) {
 	const fitting, late = 2 * ManyKeys, 25 * putsPerCount // odds of no count in late puts: 1 in 70 billion
-	st := kv.New()
+	st := memdisk.NewStore()
 	s := New(nodetest.Given{Store: st, Node: &nodetest.Lagging{}}.Base(), Parts{Budget: &admit.Budget{}})
 	s.Budget.SetCapacity(fitting * tombstoneBytes)
 	apply := func(c kv.Command) {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/server/settings"
@@ -17,7 +18,7 @@ import (
 
 // TestRescansAreBounded: many passes over the same keys are rejected, but any number of disjoint ranges is allowed.
 func TestRescansAreBounded(t *testing.T) {
-	st := kv.New()
+	st := memdisk.NewStore()
 	s := New(nodetest.Given{Store: st, Node: &nodetest.Lagging{}}.Base(), Parts{Budget: &admit.Budget{}})
 	const keys = 4000
 	for i := range keys {
@@ -54,7 +55,7 @@ func TestRescansAreBounded(t *testing.T) {
 // TestPagesAreCharged: on disk, a read with a limit is cheap in any range, unless it steps over the transaction's
 // changes. The check only weighs keys, so a store in memory stands in for the disk.
 func TestPagesAreCharged(t *testing.T) {
-	st := kv.New()
+	st := memdisk.NewStore()
 	s := New(nodetest.Given{
 		Settings: &settings.Settings{OnDisk: true}, Store: st, Node: &nodetest.Lagging{},
 	}.Base(), Parts{Budget: &admit.Budget{}})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -15,7 +16,7 @@ import (
 // BenchmarkMillion writes and reads a million keys of 128 bytes, one in ten under a lease of its own.
 func BenchmarkMillion(b *testing.B) {
 	const keys, leases = 1_000_000, 100_000
-	s := kv.New()
+	s := memdisk.NewStore()
 	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		for i := range int64(leases) {
 			yield(balsa.NewEntry[kv.Command, kv.Response](1, 1,

@@ -79,9 +79,9 @@ func loadDataDir(path, source string, o Options) (*kv.Store, node.DataDirInfo, e
 	config := node.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
 	dir, err := node.LoadDataDir(config, storemachine.New(store))
 	if err != nil {
-		CloseStore(store.Store)
+		CloseStore(store)
 	}
-	return store.Store, dir, err
+	return store, dir, err
 }
 
 // dirBytes returns the total size of the files in a directory. It ignores errors.

@@ -6,7 +6,7 @@ import (
 )
 
 // OpenDisk opens the disk for keys of about the given total size. Its contents are not needed after
-// kv.DurableStore.Close. A nil OpenDisk keeps the disk's files in memory, and cannot read a source.
+// kv.Store.Close. A nil OpenDisk keeps the disk's files in memory, and cannot read a source.
 //
 // If a Balsa server keeps its keys only in the store in its data directory, source is that directory. The disk
 // must then start with those keys, and must not modify the directory. Otherwise source is empty, and the disk must
@@ -24,10 +24,10 @@ func (open OpenDisk) disk(source string, bytes int64) (kv.Disk, error) {
 }
 
 // store opens a store for keys of about the given total size. If source is set, the store starts with its contents.
-func (open OpenDisk) store(source string, bytes int64) (kv.DurableStore, error) {
+func (open OpenDisk) store(source string, bytes int64) (*kv.Store, error) {
 	d, err := open.disk(source, bytes)
 	if err != nil {
-		return kv.DurableStore{}, err
+		return nil, err
 	}
 	s, err := kv.Open(d, diskCacheBytes)
 	if err != nil {
@@ -42,14 +42,10 @@ func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, abort func(),
 	if err != nil {
 		return nil, nil, err
 	}
-	l = kv.NewLoaderOnDisk(d, diskCacheBytes, compacted)
+	l = kv.NewLoader(d, diskCacheBytes, compacted)
 	return l, func() { l.Abort(); d.Close() }, nil
 }
 
 // CloseStore closes a store that Read has returned. It ignores errors, because the disk's contents are no longer
 // needed.
-func CloseStore(s *kv.Store) {
-	if on, ok := s.OnDisk(); ok {
-		_ = on.Close()
-	}
-}
+func CloseStore(s *kv.Store) { _ = s.Close() }

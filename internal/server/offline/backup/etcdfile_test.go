@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"go.etcd.io/bbolt"
+
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"go.etcd.io/bbolt"
 )
 
 // apply applies commands, all of which must succeed.
@@ -36,7 +38,7 @@ func put(key, value string, lease int64) kv.Command {
 
 // small returns a store with a bit of everything.
 func small(t testing.TB) *kv.Store {
-	s := kv.New()
+	s := memdisk.NewStore()
 	apply(t, s, kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 7, TTL: 60}})
 	for i := range 300 {
 		apply(t, s, put(fmt.Sprint("key", i%40), fmt.Sprint("value", i), int64(i%2*7)))
@@ -83,7 +85,7 @@ func TestEtcdFile(t *testing.T) {
 // TestManyLeases: leases are written in bounded batches, whatever the order of their IDs.
 func TestManyLeases(t *testing.T) {
 	const leases = 100_000
-	l, random := kv.NewLoader(-1), rand.New(rand.NewPCG(1, 1))
+	l, random := kv.NewLoader(memdisk.New(), 1<<20, -1), rand.New(rand.NewPCG(1, 1))
 	for range leases {
 		if err := l.Lease(int64(random.Uint64()), 60); err != nil {
 			t.Fatal(err)

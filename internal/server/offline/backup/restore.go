@@ -68,18 +68,18 @@ func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.S
 	if err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
-	defer CloseStore(copied.Store)
+	defer CloseStore(copied)
 	if err := copied.Restore(snapshot); err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
 	got := Info{Kind: want.Kind}
-	if err := got.describe(copied.Store); err != nil {
+	if err := got.describe(copied); err != nil {
 		return err
 	}
 	if got != want {
 		return fmt.Errorf("backup: verification failed: wrote %+v instead of %+v", got, want)
 	}
-	return summary.Compare(copied.Store)
+	return summary.Compare(copied)
 }
 
 // progress is an io.Writer that counts bytes, and reports the count every progressBytes.

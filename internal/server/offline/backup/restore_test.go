@@ -106,7 +106,7 @@ func TestRestoreVerifies(t *testing.T) {
 		t.Error("Restore succeeded although nothing was written")
 	}
 	fs.SetHook(nil)
-	if _, err := node.Open(t.Context(), config, storemachine.New(teststore.NewDurable(t))); err == nil ||
+	if _, err := node.Open(t.Context(), config, storemachine.New(teststore.New(t))); err == nil ||
 		!strings.Contains(err.Error(), "partially restored") {
 		t.Errorf("a member starts from the directory: %v", err)
 	}
@@ -186,7 +186,7 @@ func TestReadRejects(t *testing.T) {
 	}
 	config := solo(filepath.Join(dir, "data"))
 	config.Listen, config.Members[0].Address = "127.0.0.1:0", "127.0.0.1:70001"
-	n, err := node.Open(t.Context(), config, storemachine.New(teststore.NewDurable(t)))
+	n, err := node.Open(t.Context(), config, storemachine.New(teststore.New(t)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func dirAfter(t *testing.T, members int, commands ...kv.Command) string {
 			Dir: datadir.Nested(dir), FS: nosyncfs.OS(), ID: 1, Network: memnet.New().Host("a"),
 			Members: []node.Member{{ID: 1, Address: "a:1"}, {ID: 2, Address: "b:1"}}[:members],
 			Logger:  slog.New(slog.DiscardHandler),
-		}, storemachine.New(teststore.NewDurable(t)))
+		}, storemachine.New(teststore.New(t)))
 		if err != nil {
 			t.Fatal(err)
 		}

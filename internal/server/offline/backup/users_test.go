@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -21,7 +22,7 @@ func TestUsersThroughEtcdsFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := kv.NewLoader(-1)
+	l := kv.NewLoader(memdisk.New(), 1<<20, -1)
 	l.Auth(a)
 	s, err := l.Store()
 	if err != nil {

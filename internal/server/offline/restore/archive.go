@@ -20,18 +20,18 @@ func FromArchive(
 	var from node.ReplayResult
 	var newestUsersErr error
 	result, err := run(ctx, config, o, func(w *workspace) (_ *kv.Store, err error) {
-		var store kv.DurableStore
+		var store *kv.Store
 		store, from, err = w.replay(a, t)
 		w.origin = archive.OriginAt(from.History, archive.Point(from.ArchivePoint))
 		if err != nil || o.WithoutUsers {
-			return store.Store, err
+			return store, err
 		}
 		users := usersCheck{workspace: w, archive: a, target: t, from: from, store: store}
 		if err := users.run(o.UsersFrom); err != nil {
 			return nil, errors.Join(err, store.Close())
 		}
 		newestUsersErr = users.stoppedBy
-		return store.Store, nil
+		return store, nil
 	})
 	result.From, result.NewestUsersErr = from, newestUsersErr
 	return result, err
@@ -45,21 +45,21 @@ func Addresses(config node.Config) (all []string) {
 	return all
 }
 
-func (w *workspace) replay(a *node.Archive, t node.ArchiveTarget) (kv.DurableStore, node.ReplayResult, error) {
+func (w *workspace) replay(a *node.Archive, t node.ArchiveTarget) (*kv.Store, node.ReplayResult, error) {
 	store, err := w.open()
 	if err != nil {
 		return store, node.ReplayResult{}, err
 	}
 	from, err := node.ReplayArchive(w.ctx, a, t, storemachine.New(store), nil)
 	if err != nil {
-		return kv.DurableStore{}, from, errors.Join(err, store.Close())
+		return nil, from, errors.Join(err, store.Close())
 	}
 	return store, from, nil
 }
 
 // Trial is a point of an archive in a temporary store, with its original revisions. The caller closes the store.
 type Trial struct {
-	Store kv.DurableStore
+	Store *kv.Store
 	From  node.ReplayResult
 	detach.Content
 }
@@ -70,7 +70,7 @@ func Try(ctx context.Context, dir string, a *node.Archive, t node.ArchiveTarget)
 	if err != nil {
 		return nil, err
 	}
-	s, err := detach.Summarize(store.Store)
+	s, err := detach.Summarize(store)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}

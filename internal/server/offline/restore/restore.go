@@ -153,7 +153,7 @@ func (j *job) fill(load source) error {
 		return err
 	}
 	want, err := j.detach(store)
-	err = errors.Join(err, closeStore(store), osfile.RemoveAll(j.path(scratchDir)))
+	err = errors.Join(err, store.Close(), osfile.RemoveAll(j.path(scratchDir)))
 	if err != nil {
 		return err
 	}
@@ -161,10 +161,10 @@ func (j *job) fill(load source) error {
 	if err != nil {
 		return err
 	}
-	if err := want.Compare(reopened.Store); err != nil {
+	if err := want.Compare(reopened); err != nil {
 		return errors.Join(err, reopened.Close())
 	}
-	j.store, j.result.Content = reopened.Store, want.Content
+	j.store, j.result.Content = reopened, want.Content
 	j.soleCopy = j.Options.soleCopy || reopened.Size() > fullSnapshotBytesMax
 	return nil
 }
@@ -202,7 +202,7 @@ func (j *job) readBack(w io.Writer) error {
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
 	syncing.Wait()
-	err = errors.Join(err, errSync, closeStore(j.store))
+	err = errors.Join(err, errSync, j.store.Close())
 	if err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}

@@ -47,7 +47,7 @@ func applying(commands ...kv.Command) source {
 		if err != nil {
 			return nil, err
 		}
-		return s.Store, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+		return s, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 			for i, c := range commands {
 				yield(balsa.NewEntry[kv.Command, kv.Response](balsa.Index(i+7), 3, c, nil))
 			}
@@ -65,12 +65,12 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 	for h, want := range map[detach.History][2]bool{
 		{}: {true, true}, {Raise: 5}: {true, true}, {KeepLeases: true}: {true, false}, {IsExactCopy: true}: {},
 	} {
-		config, store := member(t, 1), teststore.NewDurable(t)
+		config, store := member(t, 1), teststore.New(t)
 		_, err := run(t.Context(), config, Options{History: h}, applying(grant))
 		check(t, err)
 		_, err = node.LoadDataDir(config, storemachine.New(store))
 		check(t, err)
-		if got := [2]bool{store.History().IsDue(), store.IsEnding(1)}; got != want {
+		if got := [2]bool{store.NewHistoryStatus().IsDue(), store.IsEnding(1)}; got != want {
 			t.Errorf("%+v: a new history is due, and the lease has ended: %v, want %v", h, got, want)
 		}
 	}
@@ -96,7 +96,7 @@ func TestSameStateAsBackupRestore(t *testing.T) {
 		check(t, err)
 		first := member(t, 1)
 		_, err = backup.Restore(first, store, backup.RestoreOptions{Raise: o.Raise, KeepRevisions: o.IsExactCopy})
-		check(t, err, closeStore(store))
+		check(t, err, store.Close())
 		want, _, _ := balsa.DataDirOwner(first.Dir)
 		for _, path := range []string{etcd, inStore.Dir} {
 			second := member(t, 2)
@@ -258,8 +258,7 @@ func TestCorruptStoreFailsVerification(t *testing.T) {
 	_, err := run(t.Context(), config, Options{soleCopy: true}, func(w *workspace) (*kv.Store, error) {
 		s, err := applying(put("a"))(w)
 		check(t, err)
-		durable, _ := s.OnDisk()
-		check(t, durable.Sync())
+		check(t, s.Sync())
 		blobs, _ := filepath.Glob(w.path("store/*/*.blob"))
 		b, err := os.ReadFile(blobs[0])
 		b[3]++

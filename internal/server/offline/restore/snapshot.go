@@ -73,11 +73,11 @@ func (s Snapshot) read(w *workspace) (*kv.Store, error) {
 	}
 	switch {
 	case info.Kind == backup.EtcdFile && !info.Verified && !s.SkipHashCheck:
-		return nil, errors.Join(ErrNoChecksum, closeStore(store))
+		return nil, errors.Join(ErrNoChecksum, store.Close())
 	case !inSource:
 		return store, nil
 	}
-	defer closeStore(store)
+	defer store.Close()
 	return w.copy(store, s.Progress)
 }
 
@@ -89,7 +89,7 @@ func (s Snapshot) loadFallback(w *workspace, cause error) (*kv.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer closeStore(read)
+	defer read.Close()
 	return w.copy(read, s.Progress)
 }
 
@@ -104,7 +104,7 @@ func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (*kv.
 	if err := to.Restore(r); err != nil {
 		return nil, errors.Join(err, to.Close())
 	}
-	return to.Store, nil
+	return to, nil
 }
 
 // OpenCopy is disk.OpenCopy for the store in a data directory. It fails if that is missing.

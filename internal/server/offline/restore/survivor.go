@@ -67,7 +67,7 @@ func (s Survivor) CreateFromArchive(
 	return s.create(ctx, members, o, func(w *workspace) (*kv.Store, error) {
 		store, from, err := w.replay(a, target)
 		w.origin.Index, w.origin.Term = uint64(from.Index), uint64(from.Term)
-		return store.Store, err
+		return store, err
 	})
 }
 

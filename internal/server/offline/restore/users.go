@@ -41,7 +41,7 @@ type usersCheck struct {
 	archive *node.Archive
 	target  node.ArchiveTarget
 	from    node.ReplayResult
-	store   kv.DurableStore
+	store   *kv.Store
 
 	stoppedBy error // see Result.NewestUsersErr
 }

@@ -100,40 +100,32 @@ func syncFile(fsys vfs.FS, path string) error {
 
 func (w *workspace) openDisk() (kv.Disk, error) { return disk.Open(w.options(storeDir)) }
 
-func (w *workspace) open() (kv.DurableStore, error) {
+func (w *workspace) open() (*kv.Store, error) {
 	d, err := w.openDisk()
 	if err != nil {
-		return kv.DurableStore{}, err
+		return nil, err
 	}
 	return openStore(d)
 }
 
 // reopen opens the store at the first entry of the new cluster's log. With the source's applied index, the server would
 // reject the store as ahead of its log.
-func (w *workspace) reopen() (kv.DurableStore, error) {
+func (w *workspace) reopen() (*kv.Store, error) {
 	o := w.options(storeDir)
 	o.MemtableBytes = 1 << 20 // a scan would fill the memory of unused memtables with cached blocks
 	d, err := disk.Open(o)
 	if err != nil {
-		return kv.DurableStore{}, err
+		return nil, err
 	}
 	state := d.State()
 	state.Index, state.Term = 1, 1
 	if err := d.Commit(&kv.DiskBatch{State: state}); err != nil {
-		return kv.DurableStore{}, errors.Join(err, d.Close())
+		return nil, errors.Join(err, d.Close())
 	}
 	return openStore(d)
 }
 
-// closeStore closes the disk of a store.
-func closeStore(store *kv.Store) error {
-	if durable, isOnDisk := store.OnDisk(); isOnDisk {
-		return durable.Close()
-	}
-	return nil
-}
-
-func openStore(d kv.Disk) (kv.DurableStore, error) {
+func openStore(d kv.Disk) (*kv.Store, error) {
 	store, err := kv.Open(d, keyCacheBytes)
 	if err != nil {
 		return store, errors.Join(err, d.Close())

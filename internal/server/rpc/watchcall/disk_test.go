@@ -24,7 +24,7 @@ func TestDiskStoreInGoroutines(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	hub := watch.NewHub(store.Store)
+	hub := watch.NewHub(store)
 	hub.ReadInBackground()
 	const keys, last = 200, 1500
 	value := func(revision int64) string { return strings.Repeat(fmt.Sprintf("%5d", revision), 1000) }

@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/watch"
@@ -14,7 +15,7 @@ import (
 // TestWriteDuringIdleReport: a proxy that resumed after that revision would skip its event.
 func TestWriteDuringIdleReport(t *testing.T) {
 	withTable(t, func(f *fixture) {
-		store := kv.New()
+		store := memdisk.NewStore()
 		hub := watch.NewHub(store)
 		l := &localFeed{feed: f.store, events: hub.NewStream(1), notified: func() int64 {
 			store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
@@ -47,7 +48,7 @@ func (s stalledStore) EventsIn(
 // TestNotIdleDuringARead: a proxy would resume after the events that wait for the stalled disk.
 func TestNotIdleDuringARead(t *testing.T) {
 	withTable(t, func(f *fixture) {
-		store := stalledStore{kv.New(), make(chan struct{})}
+		store := stalledStore{memdisk.NewStore(), make(chan struct{})}
 		store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 			yield(balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("a")}}})
 		})

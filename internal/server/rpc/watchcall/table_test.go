@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -43,7 +44,7 @@ func withTable(t *testing.T, test func(f *fixture)) {
 		config.MaxClientConnections, config.MaxClientStreams, config.MaxClientWatches = -1, -1, -1
 		config.MaxClientRequestRate, config.MaxClientAnswerBytes = -1, -1
 		f := &fixture{t: t}
-		c := &call{Service: NewService(member.New(config, raftNode, kv.New(), nil, nil)), stream: f}
+		c := &call{Service: NewService(member.New(config, raftNode, memdisk.NewStore(), nil, nil)), stream: f}
 		c.ctx, c.cancel = context.WithCancelCause(t.Context())
 		c.table = newTable(c, c.watching(c.ctx))
 		f.table, f.store = c.table, c.table.feeds[fromStore]

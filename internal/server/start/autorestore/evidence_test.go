@@ -24,7 +24,7 @@ func TestArchiveWithABackupIsNotEmpty(t *testing.T) {
 		n, err := node.Open(t.Context(), node.Config{
 			ID: 1, Members: []node.Member{{ID: 1, Address: "a:1"}}, Dir: "data", FS: memfs.New(), Archive: a,
 			Network: memnet.New().Host("a"), Logger: slog.New(slog.DiscardHandler),
-		}, storemachine.New(teststore.NewDurable(t)))
+		}, storemachine.New(teststore.New(t)))
 		check(t, err)
 		defer n.Close()
 		time.Sleep(10 * time.Second)

@@ -53,7 +53,7 @@ func (m *member) load(ctx context.Context) (*kv.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := kv.NewLoaderOnDisk(disk, m.StoreCacheBytes, m.etcd.Compacted)
+	l := kv.NewLoader(disk, m.StoreCacheBytes, m.etcd.Compacted)
 	store, err := m.etcd.Load(ctx, l, func(done, total int64) {
 		if m.Progress != nil {
 			m.Progress(balsa.Progress{Phase: host.RestoringSnapshot, Done: done, Total: total})
@@ -63,8 +63,7 @@ func (m *member) load(ctx context.Context) (*kv.Store, error) {
 		l.Abort()
 		return nil, errors.Join(err, disk.Close())
 	}
-	durable, _ := store.OnDisk()
-	return store, durable.Sync() // now, and not while writes are paused
+	return store, store.Sync() // now, and not while writes are paused
 }
 
 func (p *preparation) isDone() bool {
@@ -86,9 +85,9 @@ func (p *preparation) close() error {
 	if p.store == nil {
 		return nil
 	}
-	durable, _ := p.store.OnDisk()
+	store := p.store
 	p.store = nil
-	return durable.Close()
+	return store.Close()
 }
 
 // errCorruptAlarm is the error for a cluster whose members may have different data.

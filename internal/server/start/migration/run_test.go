@@ -61,9 +61,7 @@ func content(t *testing.T, dir string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if durable, ok := store.OnDisk(); ok {
-		defer durable.Close()
-	}
+	defer store.Close()
 	return fmt.Sprint(info.Revision, info.Compacted, info.Keys, info.Leases, info.Hash)
 }
 

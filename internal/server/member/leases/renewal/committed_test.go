@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -21,7 +22,7 @@ type replica struct {
 }
 
 func newReplica() *replica {
-	r := &replica{store: kv.New(), truth: kv.New()}
+	r := &replica{store: memdisk.NewStore(), truth: memdisk.NewStore()}
 	r.Committed = Committed{r.store, &Backlog{}}
 	r.observer = r.Backlog.Observe(balsa.Linearizable)
 	return r

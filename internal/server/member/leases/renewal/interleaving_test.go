@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -52,7 +53,7 @@ func replicaAt(log []kv.Command, committed, applied int) *replica {
 // interleave calls read with every commit and applied index. At each of its accesses to the store in turn, the rest of
 // the log is committed and applied. valid has the true states of lease 1 from the start of the call to its end.
 func interleave(log []kv.Command, read func(c Committed, valid []Result)) {
-	states, store := []Result{{}}, kv.New()
+	states, store := []Result{{}}, memdisk.NewStore()
 	for i := range log {
 		apply(store, log[i:i+1])
 		lease, _ := store.Lease(1)

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 func storeAfter(t *testing.T, commands ...kv.Command) *kv.Store {
 	t.Helper()
-	s := kv.New()
+	s := memdisk.NewStore()
 	for i, c := range commands {
 		var response kv.Response
 		entry := balsa.NewEntry(balsa.Index(i+1), 1, c, func(r kv.Response) { response = r })
