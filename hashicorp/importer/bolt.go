@@ -82,7 +82,7 @@ func (s *source) openLog(ctx context.Context, path string) (log *logStore, err e
 
 // checkAcyclic fails if a page of one of the buckets is its own descendant. A cursor would take all memory there.
 //
-// It cannot use internal/server/etcddata/boltpages: a program may combine this module with another version of Balsa's.
+// It cannot use internal/server/etcddata/pages.go: a program may combine this module with another version of Balsa's.
 func checkAcyclic(path string, buckets ...*bbolt.Bucket) error {
 	const leafPage, elementBytes = 2, 16
 	f, err := os.Open(path)

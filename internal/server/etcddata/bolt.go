@@ -7,8 +7,6 @@ import (
 	"hash/fnv"
 	"io"
 	"math"
-
-	"github.com/balsa-raft/balsa/internal/server/etcddata/boltpages"
 )
 
 // bbolt itself writes only to a file. boltWriter produces the same format as a stream:
@@ -25,7 +23,6 @@ const (
 	boltMagic, boltVersion = 0xed0cdaed, 2
 	boltPageBytes          = 4096
 	metaPage               = 4
-	metaPages              = boltpages.MetaPages
 	noFreelist             = math.MaxUint64
 
 	// branchChildren is the fanout. A page fits one more revision, which the last branch of a level may need.
@@ -60,7 +57,7 @@ type child struct {
 }
 
 func newBoltWriter(out io.Writer) *boltWriter {
-	return &boltWriter{out: out, pages: metaPages, buckets: leaf{flags: boltpages.BucketElement}}
+	return &boltWriter{out: out, pages: metaPages, buckets: leaf{flags: bucketElement}}
 }
 
 // put adds a record to the current bucket. Keys must ascend.
@@ -74,7 +71,7 @@ func (w *boltWriter) put(key, value []byte) {
 	w.lastKey = append(w.lastKey[:0], key...)
 	// A mostly empty leaf overflows instead. Otherwise values of just over half a page would double the file size.
 	size := w.leaf.size()
-	if free := paddingBytes(size); boltpages.ElementBytes+len(key)+len(value) > free && free <= size/8 {
+	if free := paddingBytes(size); elementBytes+len(key)+len(value) > free && free <= size/8 {
 		w.flushLeaf()
 	}
 	w.leaf.add(key, value)
@@ -82,7 +79,7 @@ func (w *boltWriter) put(key, value []byte) {
 
 // endBucket stores the records that were put since the last call as a bucket. Names must ascend.
 func (w *boltWriter) endBucket(name string) {
-	value := make([]byte, boltpages.BucketHeadBytes)
+	value := make([]byte, bucketHeadBytes)
 	if len(w.levels) == 0 && w.leaf.size() <= inlineBytesMax {
 		value = w.leaf.appendPage(value)
 	} else {
@@ -109,7 +106,7 @@ func (w *boltWriter) finish() (head []byte, size int64, err error) {
 			p = native.AppendUint64(p, n)
 		}
 		sum := fnv.New64a()
-		sum.Write(p[boltpages.HeadBytes:])
+		sum.Write(p[pageHeadBytes:])
 		head = append(head, pad(native.AppendUint64(p, sum.Sum64()))...)
 	}
 	return head, int64(w.pages) * boltPageBytes, w.err
@@ -135,10 +132,10 @@ func (w *boltWriter) addChild(level int, c child) {
 func (w *boltWriter) flushBranch(level, n int) {
 	children := w.levels[level][:n]
 	w.levels[level] = w.levels[level][n:]
-	p, offset := appendPageHead(w.page[:0], boltpages.Branch, n), n*boltpages.ElementBytes
+	p, offset := appendPageHead(w.page[:0], branchPage, n), n*elementBytes
 	for _, c := range children {
 		p = native.AppendUint64(appendUint32s(p, offset, len(c.firstKey)), c.page)
-		offset += len(c.firstKey) - boltpages.ElementBytes // an offset is relative to its element
+		offset += len(c.firstKey) - elementBytes // an offset is relative to its element
 	}
 	for _, c := range children {
 		p = append(p, c.firstKey...)
@@ -169,7 +166,7 @@ type leaf struct {
 type recordSize struct{ keyBytes, valueBytes int }
 
 func (l *leaf) size() int {
-	return boltpages.HeadBytes + boltpages.ElementBytes*len(l.records) + len(l.data)
+	return pageHeadBytes + elementBytes*len(l.records) + len(l.data)
 }
 
 func (l *leaf) add(key, value []byte) {
@@ -178,11 +175,11 @@ func (l *leaf) add(key, value []byte) {
 }
 
 func (l *leaf) appendPage(p []byte) []byte {
-	p = appendPageHead(p, boltpages.Leaf, len(l.records))
-	offset := len(l.records) * boltpages.ElementBytes
+	p = appendPageHead(p, leafPage, len(l.records))
+	offset := len(l.records) * elementBytes
 	for _, r := range l.records {
 		p = appendUint32s(p, l.flags, offset, r.keyBytes, r.valueBytes)
-		offset += r.keyBytes + r.valueBytes - boltpages.ElementBytes
+		offset += r.keyBytes + r.valueBytes - elementBytes
 	}
 	return append(p, l.data...)
 }

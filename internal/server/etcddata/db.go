@@ -9,12 +9,12 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/etcddata/boltpages"
-	"github.com/balsa-raft/balsa/internal/store/kv"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // DB is etcd's db file, open for reading. etcd cannot start on it until it is closed.
@@ -86,7 +86,7 @@ func checkPages(path string, tx *bbolt.Tx) error {
 	}
 	defer f.Close()
 	root := uint64(tx.Cursor().Bucket().Root())
-	if err := boltpages.Check(f, min(size, tx.Size()), tx.DB().Info().PageSize, root); err != nil {
+	if err := checkPageTrees(f, min(size, tx.Size()), tx.DB().Info().PageSize, root); err != nil {
 		return fmt.Errorf("it is corrupt; use another copy: %w", err)
 	}
 	return nil

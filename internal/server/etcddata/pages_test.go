@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
-	"github.com/balsa-raft/balsa/internal/server/etcddata/boltpages"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -63,15 +62,15 @@ func (d damage) save(t *testing.T, db []byte) (path string) {
 
 // damages returns changes to a pagedDB, by the errors that they cause.
 func damages(db []byte) map[string][]damage {
-	branches, leaves := pagesOf(db, boltpages.Branch), pagesOf(db, boltpages.Leaf)
+	branches, leaves := pagesOf(db, branchPage), pagesOf(db, leafPage)
 	u16 := func(n uint16) []byte { return native.AppendUint16(nil, n) }
 	u32 := func(n uint32) []byte { return native.AppendUint32(nil, n) }
 	id := func(offset int) []byte { return native.AppendUint64(nil, uint64(offset/boltPageBytes)) }
 	const kind, count, overflow = 8, 10, 12
-	const first, second = boltpages.HeadBytes, boltpages.HeadBytes + boltpages.ElementBytes
+	const first, second = pageHeadBytes, pageHeadBytes + elementBytes
 	const child, keyOffset, valueBytes = 8, 4, 12
 	branch, leaf, root := branches[0], leaves[0], leaves[len(leaves)-1]
-	inline := root + bytes.Index(db[root:], []byte(bucketMeta)) + len(bucketMeta) + boltpages.BucketHeadBytes
+	inline := root + bytes.Index(db[root:], []byte(bucketMeta)) + len(bucketMeta) + bucketHeadBytes
 	return map[string][]damage{
 		"used twice": {
 			{branch + first + child, id(branch)}, {branches[1] + second + child, id(branches[1])},
@@ -81,7 +80,7 @@ func damages(db []byte) map[string][]damage {
 		"wrong ID":             {{leaf, make([]byte, boltPageBytes)}},
 		"longer than the file": {{leaf + overflow, u32(1<<32 - 1)}},
 		"wrong type": {
-			{leaf + kind, u16(metaPage)}, {branch + count, u16(0)}, {inline + kind, u16(boltpages.Branch)},
+			{leaf + kind, u16(metaPage)}, {branch + count, u16(0)}, {inline + kind, u16(branchPage)},
 		},
 		"does not fit": {
 			{leaf + count, u16(1<<16 - 1)}, {leaf + first + valueBytes, u32(1 << 30)},

@@ -1,15 +1,15 @@
-// Package boltpages checks the pages of a bbolt file, before bbolt follows them.
-//
-// bbolt has checksums only for its meta pages, and trusts all others. If a page is its own descendant, a cursor takes
-// all memory. A wrong length makes bbolt read other memory of the process. Its own Tx.Check has the same faults.
-package boltpages
+package etcddata
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 )
+
+// The pages of a bbolt file are checked before bbolt follows them.
+//
+// bbolt has checksums only for its meta pages, and trusts all others. If a page is its own descendant, a cursor takes
+// all memory. A wrong length makes bbolt read other memory of the process. Its own Tx.Check has the same faults.
 
 // The format of a page, in the host's byte order:
 //
@@ -18,46 +18,44 @@ import (
 //	leaf element   = flags u32, offset of the key from the element u32, key's length u32, value's length u32
 //	bucket's value = root page u64, sequence u64, and a leaf if the root page is 0
 const (
-	HeadBytes       = 16
-	ElementBytes    = 16
-	BucketHeadBytes = 16
+	pageHeadBytes   = 16
+	elementBytes    = 16
+	bucketHeadBytes = 16
 
-	Branch, Leaf  = 1, 2 // types of pages
-	BucketElement = 1    // a flag
-	MetaPages     = 2
+	branchPage, leafPage = 1, 2 // types of pages
+	bucketElement        = 1    // a flag
+	metaPages            = 2
 )
 
 const (
-	// depthMax bounds the pages on a path from the root. Each branch has two children or more, so a deeper tree is
+	// pageDepthMax bounds the pages on a path from the root. Each branch has two children or more, so a deeper tree is
 	// corrupt.
-	depthMax = 64
-	// keyBytesMax is bbolt's limit for a key. Of a longer key, only that much is compared.
-	keyBytesMax = 32 << 10
-	// loadBytesMax is how much of a page with overflow pages is read at once. Beyond it, each key takes a read.
-	loadBytesMax = 32 << 10
+	pageDepthMax = 64
+	// boltKeyBytesMax is bbolt's limit for a key. Of a longer key, only that much is compared.
+	boltKeyBytesMax = 32 << 10
+	// pageLoadBytesMax is how much of a page with overflow pages is read at once. Beyond it, each key takes a read.
+	pageLoadBytesMax = 32 << 10
 	// A file with a page size outside this range is corrupt.
 	pageBytesMin, pageBytesMax = 512, 16 << 20
 )
 
-var native = binary.NativeEndian
-
-// Check checks all buckets, given the root page of the tree that lists them. It reads each page once, skips large
+// checkPageTrees checks all buckets, given the root page of the tree that lists them. It reads each page once, skips large
 // values, and keeps one bit for each page.
-func Check(file io.ReaderAt, size int64, pageBytes int, root uint64) error {
+func checkPageTrees(file io.ReaderAt, size int64, pageBytes int, root uint64) error {
 	if pageBytes < pageBytesMin || pageBytes > pageBytesMax {
 		return fmt.Errorf("its page size is %d bytes", pageBytes)
 	}
 	pages := uint64(size / int64(pageBytes))
-	c := checker{file: file, pageBytes: int64(pageBytes), pages: pages, used: make([]byte, pages/8+1)}
+	c := pageChecker{file: file, pageBytes: int64(pageBytes), pages: pages, used: make([]byte, pages/8+1)}
 	return c.checkPage(root, 0, &tree{})
 }
 
-type checker struct {
+type pageChecker struct {
 	file      io.ReaderAt
 	pageBytes int64
 	pages     uint64
-	used      []byte           // a bitmap of the pages that have a parent
-	buffers   [depthMax][]byte // the page at each depth of the current path
+	used      []byte               // a bitmap of the pages that have a parent
+	buffers   [pageDepthMax][]byte // the page at each depth of the current path
 }
 
 // tree is the state of the walk through one B+tree.
@@ -82,7 +80,7 @@ func (e extent) part(from, size int64) extent {
 func (e extent) corrupt(problem string) error { return fmt.Errorf("page %d %s", e.page, problem) }
 
 // read returns a range of an extent.
-func (c *checker) read(e extent, from, size int64) ([]byte, error) {
+func (c *pageChecker) read(e extent, from, size int64) ([]byte, error) {
 	if from+size > e.size {
 		return nil, e.corrupt("has a record that does not fit in it")
 	}
@@ -94,15 +92,15 @@ func (c *checker) read(e extent, from, size int64) ([]byte, error) {
 	return b, err
 }
 
-func (c *checker) checkPage(id uint64, depth int, t *tree) error {
+func (c *pageChecker) checkPage(id uint64, depth int, t *tree) error {
 	page := extent{page: id, offset: int64(id) * c.pageBytes}
 	switch {
-	case id < MetaPages || id >= c.pages:
+	case id < metaPages || id >= c.pages:
 		return page.corrupt("is missing")
-	case depth >= depthMax:
+	case depth >= pageDepthMax:
 		return page.corrupt("is nested too deeply")
 	case c.buffers[depth] == nil:
-		c.buffers[depth] = make([]byte, max(c.pageBytes, loadBytesMax))
+		c.buffers[depth] = make([]byte, max(c.pageBytes, pageLoadBytesMax))
 	}
 	page.start = c.buffers[depth][:c.pageBytes]
 	if _, err := c.file.ReadAt(page.start, page.offset); err != nil {
@@ -133,24 +131,24 @@ func (c *checker) checkPage(id uint64, depth int, t *tree) error {
 }
 
 // checkElements checks the content of a page, and all pages below it.
-func (c *checker) checkElements(page extent, depth int, t *tree, mayBeBranch bool) error {
-	head, err := c.read(page, 0, HeadBytes)
+func (c *pageChecker) checkElements(page extent, depth int, t *tree, mayBeBranch bool) error {
+	head, err := c.read(page, 0, pageHeadBytes)
 	if err != nil {
 		return err
 	}
 	kind, count := native.Uint16(head[8:]), int64(native.Uint16(head[10:]))
-	isBranch := kind == Branch && mayBeBranch && count > 0
-	if !isBranch && kind != Leaf {
+	isBranch := kind == branchPage && mayBeBranch && count > 0
+	if !isBranch && kind != leafPage {
 		return page.corrupt("has a wrong type")
 	}
-	elements, err := c.read(page, HeadBytes, count*ElementBytes)
+	elements, err := c.read(page, pageHeadBytes, count*elementBytes)
 	if err != nil {
 		return err
 	}
-	end := HeadBytes + count*ElementBytes
+	end := pageHeadBytes + count*elementBytes
 	for i := range count {
-		e := parseElement(elements[i*ElementBytes:], isBranch)
-		keyOffset := HeadBytes + i*ElementBytes + e.offset
+		e := parseElement(elements[i*elementBytes:], isBranch)
+		keyOffset := pageHeadBytes + i*elementBytes + e.offset
 		if keyOffset < end { // or a small file could have any amount of data
 			return page.corrupt("has records that overlap")
 		}
@@ -158,7 +156,7 @@ func (c *checker) checkElements(page extent, depth int, t *tree, mayBeBranch boo
 		if end > page.size {
 			return page.corrupt("has a record that does not fit in it")
 		}
-		key, err := c.read(page, keyOffset, min(e.keyBytes, keyBytesMax))
+		key, err := c.read(page, keyOffset, min(e.keyBytes, boltKeyBytesMax))
 		if err != nil {
 			return err
 		}
@@ -167,7 +165,7 @@ func (c *checker) checkElements(page extent, depth int, t *tree, mayBeBranch boo
 			return page.corrupt("has keys that are out of order")
 		}
 		t.lastKey = append(t.lastKey[:0], key...)
-		t.mayRepeat = isBranch || len(key) == keyBytesMax
+		t.mayRepeat = isBranch || len(key) == boltKeyBytesMax
 		switch {
 		case isBranch:
 			err = c.checkPage(e.child, depth+1, t)
@@ -181,17 +179,17 @@ func (c *checker) checkElements(page extent, depth int, t *tree, mayBeBranch boo
 	return nil
 }
 
-func (c *checker) checkBucket(value extent, depth int) error {
-	head, err := c.read(value, 0, BucketHeadBytes)
+func (c *pageChecker) checkBucket(value extent, depth int) error {
+	head, err := c.read(value, 0, bucketHeadBytes)
 	switch {
 	case err != nil:
 		return err
-	case depth >= depthMax:
+	case depth >= pageDepthMax:
 		return value.corrupt("is nested too deeply")
 	case native.Uint64(head) != 0:
 		return c.checkPage(native.Uint64(head), depth, &tree{})
 	}
-	return c.checkElements(value.part(BucketHeadBytes, value.size-BucketHeadBytes), depth, &tree{}, false)
+	return c.checkElements(value.part(bucketHeadBytes, value.size-bucketHeadBytes), depth, &tree{}, false)
 }
 
 type element struct {
@@ -205,5 +203,5 @@ func parseElement(b []byte, isBranch bool) element {
 	if isBranch {
 		return element{offset: field(0), keyBytes: field(1), child: native.Uint64(b[8:])}
 	}
-	return element{isBucket: field(0)&BucketElement != 0, offset: field(1), keyBytes: field(2), valueBytes: field(3)}
+	return element{isBucket: field(0)&bucketElement != 0, offset: field(1), keyBytes: field(2), valueBytes: field(3)}
 }
