@@ -12,6 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/server/member/access"
+	"github.com/balsa-raft/balsa/internal/server/member/compaction"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/settings/backuppolicy"
 	"github.com/balsa-raft/balsa/vfs"
@@ -33,7 +35,7 @@ func TestReleasedKeys(t *testing.T) {
 			if key := peerkey.NewSecret(seed).Key; !bytes.Contains(log, []byte(key)) {
 				t.Errorf("%s has the key %s, which is not pinned", name, key)
 			}
-			owner := datadir.TokenKeysOwner{Cluster: u.identity(dir).ClusterID, PeerAddress: "unix://" + name + ":2380"}
+			owner := access.TokenKeysOwner{Cluster: u.identity(dir).ClusterID, PeerAddress: "unix://" + name + ":2380"}
 			keys, err := owner.Read(vfs.OS(), u.path(dir))
 			noError(t, err)
 			if len(keys) == 0 || shared != nil && !bytes.Equal(keys, shared) {
@@ -63,7 +65,7 @@ func TestReleasedBackupPolicy(t *testing.T) {
 
 func TestReleasedRevisionAges(t *testing.T) {
 	forFixturesSince(t, "0.8.0", "revision-ages", func(t *testing.T, u unpacked) {
-		ages, err := datadir.ReadRevisionAges(vfs.OS(), u.path("m0/member"), u.identity("m0/member"))
+		ages, err := compaction.ReadRevisionAges(vfs.OS(), u.path("m0/member"), u.identity("m0/member"))
 		if err != nil || len(ages) == 0 || ages[0].Revision > 3 || ages[0].Age <= 0 || ages[0].Age > time.Minute {
 			t.Errorf("got %+v, %v", ages, err)
 		}

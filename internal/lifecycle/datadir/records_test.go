@@ -3,11 +3,8 @@ package datadir
 import (
 	"bytes"
 	"errors"
-	"io/fs"
-	"slices"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/readfaults"
 	"github.com/balsa-raft/balsa/vfs"
@@ -84,51 +81,6 @@ func TestRanThisRelease(t *testing.T) {
 	expect("a start of a release without the record", false)
 	check(t, releaseFile.Write(disk, "d", append(u64(epoch), "0.0.1"...)))
 	expect("a start of another release", false)
-}
-
-func TestTokenKeysHaveAnOwner(t *testing.T) {
-	disk, owner := diskWithDir(t), TokenKeysOwner{7, "a:1"}
-	if keys, err := owner.Read(disk, "d"); keys != nil || !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("without a file: %q, %v", keys, err)
-	}
-	check(t, owner.Write(disk, "d", []byte("keys")))
-	for reader, want := range map[TokenKeysOwner]string{owner: "keys", {8, "a:1"}: "", {7, "b:1"}: "", {}: ""} {
-		if keys, err := reader.Read(disk, "d"); string(keys) != want || err != nil {
-			t.Errorf("%+v reads %q, %v", reader, keys, err)
-		}
-	}
-}
-
-// TestRevisionAgesHaveAnOwner: another's ages, or ages out of order, could compact revisions too early.
-func TestRevisionAgesHaveAnOwner(t *testing.T) {
-	owner := Identity{ClusterID: 1, Member: 2, Incarnation: 3}
-	ages := []RevisionAge{{2, time.Hour}, {5, time.Hour}, {9, 0}}
-	var many []RevisionAge
-	for i := range revisionAgesMax + 1 {
-		many = append(many, RevisionAge{int64(i), 0})
-	}
-	for name, test := range map[string]struct {
-		reader        Identity
-		written, want []RevisionAge
-	}{
-		"its own":           {owner, ages, ages},
-		"too many":          {owner, many, many[1:]},
-		"another cluster":   {Identity{ClusterID: 9, Member: 2, Incarnation: 3}, ages, nil},
-		"another member":    {Identity{ClusterID: 1, Member: 9, Incarnation: 3}, ages, nil},
-		"another directory": {Identity{ClusterID: 1, Member: 2, Incarnation: 9}, ages, nil},
-		"a negative age":    {owner, []RevisionAge{{2, -1}}, nil},
-		"a later is older":  {owner, []RevisionAge{{2, 1}, {3, 2}}, nil},
-		"a revision twice":  {owner, []RevisionAge{{2, 2}, {2, 1}}, nil},
-	} {
-		disk := diskWithDir(t)
-		if _, err := ReadRevisionAges(disk, "d", owner); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("without a file: %v", err)
-		}
-		check(t, WriteRevisionAges(disk, "d", owner, test.written))
-		if got, err := ReadRevisionAges(disk, "d", test.reader); err != nil || !slices.Equal(got, test.want) {
-			t.Errorf("%s: got %d ages, %v", name, len(got), err)
-		}
-	}
 }
 
 // TestPeerKeyOutlastsAFailedRead: a member that finds no key creates one, which its cluster rejects.

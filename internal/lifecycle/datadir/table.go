@@ -117,7 +117,7 @@ var table = []Entry{
 	{Name: AppliedPlanName, IfCorrupt: FatalIfNeeded},
 	{Name: ServedName, file: &servedFile, VoidAfter: NextStart, IfCorrupt: Ignored, IsServers: true},
 	{Name: releaseName, file: &releaseFile, VoidAfter: NextStart, IfCorrupt: Ignored},
-	{Name: TokenKeysName, file: &tokenKeysFile, VoidAfter: NewCluster, IfCorrupt: Ignored, IsServers: true},
+	{Name: TokenKeysName, file: &TokenKeysFile, VoidAfter: NewCluster, IfCorrupt: Ignored, IsServers: true},
 	{Name: peerKeyName, file: &peerKeyFile, Mirror: HealedByHost, IfCorrupt: Ignored, evidence: ofMember,
 		IsServers: true},
 	{Name: forcedName, file: &forcedFile, IfCorrupt: Fatal},
@@ -126,7 +126,7 @@ var table = []Entry{
 		evidence: ofMember, IsServers: true},
 	{Name: fileListName, file: &fileListFile, IfCorrupt: Fatal, IsServers: true},
 	{Name: ResultsDir, inside: patterns{number}, VoidAfter: NewIncarnation, IfCorrupt: Ignored},
-	{Name: revisionAgesName, file: &revisionAgesFile, VoidAfter: newIdentity, IfCorrupt: Ignored, IsServers: true},
+	{Name: revisionAgesName, file: &RevisionAgesFile, VoidAfter: newIdentity, IfCorrupt: Ignored, IsServers: true},
 	{Name: factsName, file: &factsFile, Mirror: HealedByWriter, VoidAfter: newIdentity, IfCorrupt: Fatal},
 	{Name: factsName + copySuffix, file: factsFile.asCopy(), IfCorrupt: Repaired},
 

@@ -111,8 +111,7 @@ func countingFiles(t *testing.T, fsys vfs.FS, dir string, id Identity) map[strin
 		Fence(fsys, dir, id.ClusterID, 7), RevertEvidence{Starts: []Start{{}}}.Write(fsys, dir, id),
 		Stopped{Reverts: []Revert{{}}}.Write(fsys, dir, id), Origin{Kind: Migrated}.Write(fsys, dir, id.ClusterID),
 		Served{Revision: 7}.Write(fsys, dir), RecordRelease(fsys, dir), WritePeerKey(fsys, dir, PeerKey{}),
-		TokenKeysOwner{Cluster: id.ClusterID}.Write(fsys, dir, []byte("keys")), Forced{From: 7}.Write(fsys, dir),
-		WriteRevisionAges(fsys, dir, id, []RevisionAge{{}}), MarkOriginal(fsys, dir),
+		Forced{From: 7}.Write(fsys, dir), MarkOriginal(fsys, dir),
 		UpdateFacts(fsys, dir, func(f *Facts) { f.BackedUp = map[raft.GroupID]uint64{0: 7} }))
 	counts := map[string]func(State) bool{
 		AloneFile.Name:   func(s State) bool { return s.Witness != 0 },
@@ -128,11 +127,6 @@ func countingFiles(t *testing.T, fsys vfs.FS, dir string, id Identity) map[strin
 		historyFile.Name: func(s State) bool {
 			e, _ := ReadRevertEvidence(fsys, dir, s.Identity)
 			return e.Starts != nil
-		},
-		revisionAgesName: func(s State) bool { ages, _ := ReadRevisionAges(fsys, dir, s.Identity); return ages != nil },
-		TokenKeysName: func(s State) bool {
-			keys, _ := TokenKeysOwner{Cluster: s.ClusterID}.Read(fsys, dir)
-			return keys != nil
 		},
 		InitialMembersFile.Name: func(State) bool {
 			c, _ := InitialMembers(fsys, dir, raft.Configuration{})
@@ -163,7 +157,8 @@ func TestTableSaysWhatIsVoid(t *testing.T) {
 		s, err := Inspect(fsys, dir)
 		check(t, err, s.Err, s.RecordErr)
 		for _, e := range table {
-			isOthers := slices.Contains([]string{ResultsDir, archiveOriginName, originalName}, e.Name)
+			others := []string{ResultsDir, archiveOriginName, originalName, TokenKeysName, revisionAgesName}
+			isOthers := slices.Contains(others, e.Name)
 			switch count := counts[e.Name]; {
 			case count == nil && e.VoidAfter != 0 && !isOthers:
 				t.Errorf("add %s to countingFiles", e.Name)

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
@@ -18,7 +17,7 @@ import (
 
 // Secret keys tie a token to the cluster that has issued it. They are not replicated state, so no log, snapshot, backup
 // or recording has them, and a login proposes nothing. Each member has them in a file, which a copy of its data
-// directory ignores: see datadir.TokenKeysOwner.
+// directory ignores: see TokenKeysOwner.
 //
 // The members need no agreement. One that has no key at a login creates one, and they exchange their sets of keys and
 // keep the union. Usually that is a single key.
@@ -100,8 +99,8 @@ func (r *Ring) addLocked(more *keySet) bool {
 	return true
 }
 
-func (r *Ring) owner() datadir.TokenKeysOwner {
-	return datadir.TokenKeysOwner{Cluster: r.Node.Status().Cluster, PeerAddress: r.AdvertisePeer}
+func (r *Ring) owner() TokenKeysOwner {
+	return TokenKeysOwner{Cluster: r.Node.Status().Cluster, PeerAddress: r.AdvertisePeer}
 }
 
 func (r *Ring) load() {

@@ -21,17 +21,17 @@ const (
 )
 
 // ages returns the ages of the samples. It returns none if all are compacted, so that an idle member stops writing.
-func (c *compactor) ages(compacted int64) (ages []datadir.RevisionAge) {
+func (c *compactor) ages(compacted int64) (ages []RevisionAge) {
 	for _, s := range c.samples {
 		if s.revision > compacted {
-			ages = append(ages, datadir.RevisionAge{Revision: s.revision, Age: c.now - s.at})
+			ages = append(ages, RevisionAge{Revision: s.revision, Age: c.now - s.at})
 		}
 	}
 	return ages
 }
 
 // restore takes the ages of an earlier run, and the revision of a store that has caught up.
-func (c *compactor) restore(ages []datadir.RevisionAge, current int64) {
+func (c *compactor) restore(ages []RevisionAge, current int64) {
 	for _, a := range ages {
 		if a.Revision > current { // the cluster has lost that write, and a new one will get its revision
 			return
@@ -45,7 +45,7 @@ func (c *compactor) restore(ages []datadir.RevisionAge, current int64) {
 // agesFile writes ages in its own goroutine, so that a stalled disk holds up neither compaction nor a shutdown. A nil
 // *agesFile stores nothing.
 type agesFile struct {
-	next    chan []datadir.RevisionAge
+	next    chan []RevisionAge
 	written chan struct{} // closed once next is closed and drained
 }
 
@@ -59,13 +59,13 @@ func (s *Manager) resume(c *compactor) *agesFile {
 		s.Logger.Warn("failed to read the member's identity; a restart will delay automatic compaction", "error", err)
 		return nil
 	}
-	ages, err := datadir.ReadRevisionAges(s.Files(), s.MemberDir, manifest.Identity)
+	ages, err := ReadRevisionAges(s.Files(), s.MemberDir, manifest.Identity)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.Logger.Warn("failed to read the ages of revisions; automatic compaction waits for one period", "error", err)
 	}
 	current, _ := s.Store.Revision()
 	c.restore(ages, current)
-	f := &agesFile{next: make(chan []datadir.RevisionAge, 1), written: make(chan struct{})}
+	f := &agesFile{next: make(chan []RevisionAge, 1), written: make(chan struct{})}
 	go s.writeAges(f, manifest.Identity)
 	return f
 }
@@ -74,14 +74,14 @@ func (s *Manager) writeAges(f *agesFile, owner datadir.Identity) {
 	defer close(f.written)
 	var failures ratelog.Limiter
 	for ages := range f.next {
-		if err := datadir.WriteRevisionAges(s.Files(), s.MemberDir, owner, ages); err != nil {
+		if err := WriteRevisionAges(s.Files(), s.MemberDir, owner, ages); err != nil {
 			failures.Log(s.Logger.Warn, "failed to write the ages of revisions; will retry", "error", err)
 		}
 	}
 }
 
 // save never blocks.
-func (f *agesFile) save(ages []datadir.RevisionAge) {
+func (f *agesFile) save(ages []RevisionAge) {
 	if f == nil || len(ages) == 0 {
 		return
 	}

@@ -62,9 +62,9 @@ func TestAgesSurviveRestarts(t *testing.T) {
 
 // TestRestoredAges: no revision may seem older than it is, or the compaction would take history that was promised.
 func TestRestoredAges(t *testing.T) {
-	type ages = []datadir.RevisionAge
-	at := func(revision int64, minutes time.Duration) datadir.RevisionAge {
-		return datadir.RevisionAge{Revision: revision, Age: minutes * time.Minute}
+	type ages = []RevisionAge
+	at := func(revision int64, minutes time.Duration) RevisionAge {
+		return RevisionAge{Revision: revision, Age: minutes * time.Minute}
 	}
 	stored := ages{at(3, 90), at(5, 40), at(7, 10)}
 	for name, test := range map[string]struct {
@@ -87,12 +87,12 @@ func TestRestoredAges(t *testing.T) {
 // TestStalledAgesFile: neither the compaction nor a shutdown waits for the disk.
 func TestStalledAgesFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &agesFile{next: make(chan []datadir.RevisionAge, 1), written: make(chan struct{})}
+		f := &agesFile{next: make(chan []RevisionAge, 1), written: make(chan struct{})}
 		if f.save(nil); len(f.next) > 0 {
 			t.Error("an idle member writes")
 		}
 		for range 3 {
-			f.save([]datadir.RevisionAge{{Revision: 1}})
+			f.save([]RevisionAge{{Revision: 1}})
 		}
 		since := time.Now()
 		if f.close(); time.Since(since) != closeTimeout || len(f.next) != 1 {

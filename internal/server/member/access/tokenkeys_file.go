@@ -1,19 +1,16 @@
-package datadir
+package access
 
 import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// tokenKeysFile has the keys that sign a server's tokens, after a hash of the TokenKeysOwner.
-var tokenKeysFile = File{
-	Name: TokenKeysName, Noun: "a token key", Magic: "BALSATK1", BodyBytes: 1 << 10, Varies: true,
-}
-
-// TokenKeysOwner tells a member from a copy of it, which has another cluster ID or runs at another address.
+// TokenKeysOwner tells a member from a copy of it, which has another cluster ID or runs at another address. The
+// body of datadir.TokenKeysFile is the owner's hash, and then the keys.
 type TokenKeysOwner struct {
 	Cluster     uint64
 	PeerAddress string
@@ -26,12 +23,12 @@ func (o TokenKeysOwner) hash() []byte {
 
 // Write durably replaces the encoded keys in dir.
 func (o TokenKeysOwner) Write(fsys vfs.FS, dir string, keys []byte) error {
-	return tokenKeysFile.Write(fsys, dir, append(o.hash(), keys...))
+	return datadir.TokenKeysFile.Write(fsys, dir, append(o.hash(), keys...))
 }
 
 // Read returns the encoded keys in dir, or nil if another owner has written them.
 func (o TokenKeysOwner) Read(fsys vfs.FS, dir string) ([]byte, error) {
-	body, err := tokenKeysFile.Read(fsys, dir)
+	body, err := datadir.TokenKeysFile.Read(fsys, dir)
 	keys, isOwn := bytes.CutPrefix(body, o.hash())
 	if !isOwn {
 		return nil, err

@@ -1,10 +1,11 @@
-package datadir
+package compaction
 
 import (
 	"bytes"
 	"encoding/binary"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -14,21 +15,22 @@ type RevisionAge struct {
 	Age      time.Duration
 }
 
-const (
-	// revisionAgesMax is how many ages are stored. The oldest ones beyond it are dropped, which delays a compaction.
-	revisionAgesMax  = 4096
-	revisionAgeBytes = 16
-)
+const revisionAgeBytes = 16
 
-// revisionAgesFile has the body of its owner's identity, and then revision u64 and age u64 for each, oldest first.
-var revisionAgesFile = File{
-	Name: revisionAgesName, Noun: "a revision age", Magic: "BALSARA1", Varies: true,
-	BodyBytes: identityFile.BodyBytes + revisionAgesMax*revisionAgeBytes,
+// revisionAgesMax is how many ages are stored. The oldest ones beyond it are dropped, which delays a compaction.
+const revisionAgesMax = 4096
+
+// The body of datadir.RevisionAgesFile is its owner's cluster ID, member ID and incarnation, and then a revision and an
+// age for each, oldest first. All are u64.
+
+func encodeOwner(id datadir.Identity) []byte {
+	b, _ := binary.Append(nil, binary.LittleEndian, []uint64{id.ClusterID, uint64(id.Member), id.Incarnation})
+	return b
 }
 
 // WriteRevisionAges durably replaces the ages in dir. They are in the order of their revisions.
-func WriteRevisionAges(fsys vfs.FS, dir string, owner Identity, ages []RevisionAge) error {
-	return revisionAgesFile.Write(fsys, dir, appendRevisionAges(owner.body(), ages))
+func WriteRevisionAges(fsys vfs.FS, dir string, owner datadir.Identity, ages []RevisionAge) error {
+	return datadir.RevisionAgesFile.Write(fsys, dir, appendRevisionAges(encodeOwner(owner), ages))
 }
 
 func appendRevisionAges(b []byte, ages []RevisionAge) []byte {
@@ -38,9 +40,9 @@ func appendRevisionAges(b []byte, ages []RevisionAge) []byte {
 
 // ReadRevisionAges returns the ages in dir, or none if another member or cluster has written them: its revisions may be
 // other writes. The error wraps fs.ErrNotExist if there is no file.
-func ReadRevisionAges(fsys vfs.FS, dir string, owner Identity) ([]RevisionAge, error) {
-	body, err := revisionAgesFile.Read(fsys, dir)
-	rest, isOwn := bytes.CutPrefix(body, owner.body())
+func ReadRevisionAges(fsys vfs.FS, dir string, owner datadir.Identity) ([]RevisionAge, error) {
+	body, err := datadir.RevisionAgesFile.Read(fsys, dir)
+	rest, isOwn := bytes.CutPrefix(body, encodeOwner(owner))
 	if !isOwn {
 		return nil, err
 	}
