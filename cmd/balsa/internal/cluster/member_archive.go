@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -16,10 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/interrupt"
-	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 )
 
 func memberArchiveCommand(a *cli.App) *cobra.Command {
@@ -65,7 +62,7 @@ func archiveIfRemoved(ctx context.Context, a *cli.App, c *client.Client, dir str
 	case slices.ContainsFunc(r.Members, func(m *pb.Member) bool { return m.ID == uint64(id) }):
 		cli.Linef(a.Stdout, "Kept %s: %s is a member.", dir, id.Hex())
 	default:
-		archive, err := archiveDir(dir)
+		archive, err := memberdir.Archive(dir)
 		if err != nil {
 			return fmt.Errorf("member %s was removed, but %w: move %s away yourself", id.Hex(), err, dir)
 		}
@@ -83,23 +80,4 @@ func awaitRoster(ctx context.Context, c *client.Client) (roster, error) {
 			return r, err
 		}
 	}
-}
-
-func archiveDir(dir string) (archive string, err error) {
-	if dir, err = filepath.Abs(dir); err != nil { // with "data/" or ".", the archive would be inside the directory
-		return "", err
-	}
-	archive = dir + ".removed"
-	if err := makeWayForArchive(archive); err != nil {
-		return "", err
-	}
-	return archive, osfile.Rename(dir, archive)
-}
-
-// makeWayForArchive deletes an earlier archive, unless that would delete an operator's files, such as backups.
-func makeWayForArchive(archive string) error {
-	if datadir.HasOnlyOwnFiles(vfs.OS(), archive) {
-		return osfile.RemoveAll(archive)
-	}
-	return osfile.Rename(archive, archive+"-"+time.Now().UTC().Format("20060102-150405.000"))
 }

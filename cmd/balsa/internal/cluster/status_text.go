@@ -2,52 +2,14 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
-	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
-
-// A member is lagging if, after lagPolls more polls lagPause apart, it still has not applied what was committed before
-// the first one.
-const (
-	lagPolls = 5
-	lagPause = 100 * time.Millisecond
-)
-
-// findLagging sets the lag of each member. Under load every member has unapplied entries at any moment, so those that
-// are behind are polled again.
-func findLagging(ctx context.Context, c *client.Client, all []*memberStatus) {
-	var committed uint64
-	for _, m := range all {
-		committed = max(committed, m.Status.GetRaftIndex())
-	}
-	lagging := slices.DeleteFunc(slices.Clone(all), func(m *memberStatus) bool { return m.Status == nil })
-	for poll := 0; ; poll++ {
-		lagging = slices.DeleteFunc(lagging, func(m *memberStatus) bool {
-			m.lag = committed - min(committed, m.Status.GetRaftAppliedIndex())
-			return m.lag == 0
-		})
-		if len(lagging) == 0 || poll == lagPolls {
-			return
-		}
-		if !wakeup.Sleep(ctx, lagPause) {
-			return
-		}
-		for _, m := range lagging {
-			again := &memberStatus{at: m.at}
-			if fetchStatus(ctx, c, again); again.Status == nil {
-				return
-			}
-			m.Status = again.Status
-		}
-	}
-}
 
 // title returns the member's display name.
 func (m *memberStatus) title() string {
