@@ -39,8 +39,8 @@ const (
 	pageBytesMin, pageBytesMax = 512, 16 << 20
 )
 
-// checkPageTrees checks all buckets, given the root page of the tree that lists them. It reads each page once, skips large
-// values, and keeps one bit for each page.
+// checkPageTrees checks all buckets, given the root page of the tree that lists them. It reads each page once, skips
+// large values, and keeps one bit for each page.
 func checkPageTrees(file io.ReaderAt, size int64, pageBytes int, root uint64) error {
 	if pageBytes < pageBytesMin || pageBytes > pageBytesMax {
 		return fmt.Errorf("its page size is %d bytes", pageBytes)

@@ -1,6 +1,3 @@
-// Package offline works on the data directory of a stopped member, which may be corrupt. It verifies the files,
-// salvages a server's keys, reads a live copy, and applies a recovery plan. Only Apply and Abort change the
-// directory.
 package offline
 
 import (
