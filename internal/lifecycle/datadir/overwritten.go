@@ -108,8 +108,9 @@ func lastIncarnation(fsys vfs.FS, dir string) (uint64, error) {
 	return identityOf(history).Incarnation, nil
 }
 
-// hasMixedStore reports whether a restored store has files of an earlier restore, and neither has run. Pebble could
-// open either of them.
+// hasMixedStore reports whether the restore that l lists was copied over an earlier one, and neither has run. A copy
+// replaces only the files with the same names. So the store's directory also has files that l does not list, such as
+// the marker of the earlier MANIFEST, and Pebble could open the state of either restore.
 func (l fileList) hasMixedStore(fsys vfs.FS, dir string) (bool, error) {
 	isStore := func(name string) bool { return strings.HasPrefix(name, Stores[:len(Stores)-1]) }
 	hasStore := slices.ContainsFunc(l.entries, func(f listedFile) bool { return isStore(f.name) })

@@ -61,7 +61,17 @@ func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 	return c, nil
 }
 
-// pinnedFiles is a checkpoint.Checkpoint. It does not keep its store open, or a restore would have to wait for it.
+// pinnedFiles is a checkpoint.Checkpoint: the files of a store at one applied index, which a member sends instead of a
+// snapshot (ADR 22). The receiver opens them as a successor: see SuccessorFrom.
+//
+// Tables and blob files never change, so they are not copied. They are pinned: Pebble's removal of one waits until the
+// last checkpoint that has it is closed. The MANIFEST does change, so it is copied into memory, with its markers. The
+// invariant is that each of Files keeps its content until Close, unless the store stops. Err then reports that.
+//
+// For example, a checkpoint has the tables 5 and 8. A compaction merges them into 9, and removes them. They stay on the
+// disk, and count as obsoleteBytes, until Close removes them. After a crash, the next start does.
+//
+// It does not keep its store open, or a restore would have to wait for it.
 type pinnedFiles struct {
 	store *store
 	taken pebblefmt.Checkpoint
@@ -91,7 +101,7 @@ func (c *pinnedFiles) list() error {
 
 func (c *pinnedFiles) locate(name string) (files pebblevfs.FS, at string) {
 	if s := c.store; pebblefmt.IsTable(name) {
-		return s.dataDir.pebbleFS(), fspath.Join(s.dataDir.store(s.number), name)
+		return s.dataDir.baseFS(), fspath.Join(s.dataDir.store(s.number), name)
 	}
 	return c.taken.Memory, fspath.Join(c.taken.Dir, name)
 }

@@ -43,7 +43,7 @@ func (s *store) CommitNow(batch *kv.DiskBatch) error {
 	//mutant:skip disk-placeholder-never-takes-over
 	//mutant:later disk-placeholder-written-before-it-takes-over
 	if s.isPlaceholder() && s.startWriting() == nil { // the caller has its whole log, and replays it
-		if err := s.takeOver(false); err != nil {
+		if err := s.makeCurrent(false); err != nil {
 			s.fail(err)
 		}
 	}

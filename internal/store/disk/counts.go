@@ -14,30 +14,45 @@ import (
 // counts is an index that counts the keys of a range without reading them all. etcd's API returns that count with each
 // page of a range.
 //
-// The key space is divided into contiguous blocks, each with its current key count. So only the two ends of a range are
-// scanned. For an older revision, the creations and deletions since then are subtracted: the most recent ones are in
-// memory, and all are in the events.
+// The key space is divided into contiguous blocks, each with the number of keys that exist in it now. These are
+// unrelated to the blocks of Pebble's files. With a target of 2 keys instead of blockKeys, there might be:
 //
-// A block is stored in the same batch that changes it, so the counts always match the state.
+//	first  keys  changed  the keys that exist
+//	""     3     5        a b c
+//	"d"    2     9        d f              f was created at revision 9
+//	"m"    3     6        m p x
+//
+// To count [b, p), Count takes 2 from the block that lies inside, and scans only the two ends, which have b, c and m.
+// At revision 7, that block has changed since. So the creations and deletions after 7 are undone, which leaves 1. The
+// most recent ones are in memory, in recent, and all are in the events.
+//
+// The invariants, whenever mu is free:
+//
+//   - The blocks are sorted, and the first starts with the empty key. So each key belongs to exactly one.
+//   - Their counts are those of the last batch in Pebble, even if that is a part of a command. A block is stored in the
+//     batch that changes it, so this also holds after a crash.
+//   - The blocks may thus be ahead of a reader, and are never behind one.
+//
+// A commit splits a block that has more than twice the target. A trim joins neighbors that have half of it together.
 type counts struct {
 	mu          sync.RWMutex // held while a batch is committed, so that the blocks match the state
-	blocks      []block      // in order; the first starts with the empty key
-	keys        int64        // of all blocks
-	recent      recent
-	targetMin   int64 // minimum target size of a block, in keys
-	listedBytes int64 // of the blocks' lists
+	blocks      []block
+	keys        int64  // of all blocks
+	recent      recent // the latest creations and deletions
+	targetMin   int64  // minimum target size of a block, in keys
+	listedBytes int64  // of the blocks' lists
 }
 
-// block covers the keys from first up to, but excluding, the next block's first.
+// block covers the keys from first up to, but excluding, the next block's first. Only first and keys are stored.
 type block struct {
 	first   string
-	keys    int64
-	changed int64 // no key was created or deleted after this revision
+	keys    int64 // that exist now
+	changed int64 // no key was created or deleted after this revision; a start sets it to the newest revision
 
-	// These are not stored: see livekeys.go.
-	live             keyList // all keys, or none
-	garbage          int64   // estimated iterator steps over deleted keys
-	garbageAtAttempt int64   // at the start of an attempt to list the keys that has not succeeded
+	// A block with many deleted keys lists the others, so that scans can skip the deleted ones: see livekeys.go.
+	live             keyList // all keys that exist now, or none
+	garbage          int64   // the estimated iterator steps that a walk of the block spends on deleted keys
+	garbageAtAttempt int64   // garbage at the start of an attempt to list the keys that has not succeeded, or zero
 }
 
 const (

@@ -53,8 +53,8 @@ func (s *store) inside(from, end string, revision int64) (in inner, ok bool, err
 	return in, true, err
 }
 
-// rewind subtracts the creations and deletions since the revision. It reports false if scanning the keys would be
-// cheaper.
+// rewind turns in.keys into the count at the revision, by undoing the creations and deletions in the later events. It
+// reports false if there are more events than keys, so that scanning the keys is cheaper.
 func (in *inner) rewind() (ok bool, err error) {
 	left := in.keys
 	for valid := in.events.First(); valid; valid = in.events.Next() {
@@ -76,7 +76,7 @@ func (in *inner) rewind() (ok bool, err error) {
 	return true, in.events.Error()
 }
 
-// Count implements kv.DiskReader.
+// Count implements kv.DiskReader. The comment of counts has an example.
 func (r *reader) Count(from, end string, revision int64) (int64, error) {
 	//mutant:replace r.current r.s.written.Load() disk-count-ahead-of-its-reader
 	revision = min(revision, r.current)

@@ -7,6 +7,10 @@ import (
 
 // recent logs the latest key creations and deletions, in revision order. It has two halves: when the newer one is full,
 // it replaces the older.
+//
+// With it, the current count or list of a block is turned into that of an earlier revision, without reading the disk.
+// The invariant is that it has every creation and deletion after the revision since. If since is 6, and the log is
+// "8: b deleted, 9: f created", then revisions 6 and 7 had b and lacked f. For revision 5, the log is of no use.
 type recent struct {
 	halves   deltaLog
 	bytesMax int64 // of a half
@@ -23,6 +27,7 @@ type deltas struct {
 	keys []byte // concatenated
 }
 
+// delta is the creation or deletion of a key.
 type delta struct {
 	revision int64
 	key      int32 // its length
@@ -34,6 +39,7 @@ func (c *deltas) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all)
 // recentBytesMax bounds each half of recent.
 const recentBytesMax = 8 << 20
 
+// add logs that a key was created or deleted: by is 1 or -1.
 func (r *recent) add(key string, revision, by int64) {
 	if revision < r.newest { // a successor is filled in key order, and Undo runs backwards
 		r.restart(revision)

@@ -38,7 +38,8 @@ func (s *store) splitBlock(at int) error {
 		return err
 	}
 	if n != whole.keys {
-		return fmt.Errorf("key count mismatch: found %d keys from %.100q on, expected %d", n, whole.first, whole.keys)
+		return fmt.Errorf("key count mismatch: found %d keys from %.100q on, expected %d: replace this member",
+			n, whole.first, whole.keys)
 	}
 	c.replace(at, parts)
 	w := writer{b: s.db.NewBatch()}
@@ -93,7 +94,7 @@ func between(a, b []byte) string {
 	return string(b[:n+1])
 }
 
-// merge joins adjacent blocks that have few keys, after a trim up to the floor.
+// merge joins adjacent blocks of counts that have few keys, after a trim up to the floor.
 func (s *store) merge(floor int64) error {
 	c := &s.counts
 	c.mu.Lock()
@@ -129,7 +130,8 @@ func (s *store) merge(floor int64) error {
 	return s.commit(&w)
 }
 
-// mayJoin reports whether two adjacent blocks are small, and joining them makes no scan slower.
+// mayJoin reports whether two adjacent blocks are small, and joining them makes no scan slower. A block that has
+// changed after the floor may have had many more keys at a revision that can still be read.
 func (c *counts) mayJoin(a, b *block, floor int64) bool {
 	if a.keys+b.keys > c.target()/2 || max(a.changed, b.changed) > floor {
 		return false

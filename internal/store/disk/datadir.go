@@ -35,7 +35,16 @@ const (
 	newSuffix   = ".new"
 )
 
-// dataDir is the state that the stores of a data directory share.
+// dataDir is the state that the stores of a data directory share: the lock, the caches, and which store is in use.
+//
+// The invariant is that currentFile names a complete, durable store, or is missing while no store has keys. So a crash
+// at any point of a restore leaves the old state or the new one:
+//
+//	step            directory           currentFile
+//	                store-1             1
+//	Successor       store-1, store-2    1            after a crash, store-2 is removed
+//	Succeed         store-1, store-2    2            store-2 was synced first; after a crash, store-1 is removed
+//	Close, of 1     store-2             2
 type dataDir struct {
 	Options
 	repair

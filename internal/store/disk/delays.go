@@ -113,9 +113,9 @@ func (t *opTimer) take() time.Duration {
 // are large, and no request waits for them.
 func (f *dataDir) timedFS() pebblevfs.FS {
 	if f.Deterministic {
-		return f.pebbleFS() // the wall clock must not reach a simulation
+		return f.baseFS() // the wall clock must not reach a simulation
 	}
-	return timedFS{f.pebbleFS(), f.delays}
+	return timedFS{f.baseFS(), f.delays}
 }
 
 // timeWrite times writes that bypass Pebble. Otherwise their stall would be blamed on the applier.
@@ -126,7 +126,7 @@ func (f *dataDir) timeWrite() (end func()) {
 	return f.delays.writes.start().end
 }
 
-// timedFS must lie below guard, or throttling would count as the disk's delay.
+// timedFS times the file operations of Pebble. store.pebbleFS shows its position among the other wrappers.
 type timedFS struct {
 	pebblevfs.FS
 	*delays

@@ -11,6 +11,9 @@ import (
 // They are scattered over the key space, so memtable insertion would dominate the cost of a trim. But a batch of half a
 // memtable bypasses the memtable, and is written to a file. So keys are queued until they fill such a bulk batch. A
 // smaller remainder is deleted in small batches, because a Commit waits for a batch that goes into the memtable.
+//
+// Keys leave the queue only up to a mark, because a batch has to record how far the trim has come. With the keys
+// [a b c] and the marks {2, up to revision 5} and {1, up to revision 7}, take(1) returns a and b, with the first state.
 type deleteQueue struct {
 	keys     [][]byte
 	marks    []trimMark

@@ -70,43 +70,65 @@ const (
 	rewriteAge = 5 * time.Second
 )
 
-// store is a kv.Disk.
+// store is a kv.Disk: one Pebble database, in a subdirectory of a dataDir.
+//
+// A batch passes three stages. Commit makes it visible to new readers, in a memtable. A flush makes it durable, with
+// all batches before it. Only Sync waits for that. So these invariants hold:
+//
+//   - Pebble has a prefix of the committed batches, also after a crash. Each batch has its changes, their events, the
+//     counts that they change, and the kv.DiskState, so these always match.
+//   - A reader sees the batches that were committed before it was opened, and no later one.
+//   - The first failed write, flush or fsync stops the store for good: see lifecycle.
+//
+// A very large command takes several batches, called parts. Each but the last has the state from before the command,
+// so Pebble then has versions of a revision that is not current yet. With such a command at revision 10:
+//
+//	after                    state.Current  complete  written
+//	the batch of revision 9  9              9         9
+//	the first part of 10     9              9         10       the command reads its own writes
+//	the last part of 10      10             10        10
+//	a crash between them     9              9         9        until Undo, Pebble still has the first part
 type store struct {
 	dataDir *dataDir
-	number  uint64
+	number  uint64 // of its subdirectory
 	db      *pebble.DB
 	logger  *slog.Logger
 
 	opened    atomic.Bool     // pebble.Open has returned
 	readOnly  bool            // it is a corruptStore
 	diagnosis string          // see Diagnosis
-	pins      *pebblefmt.Pins // see checkpoint.go
+	pins      *pebblefmt.Pins // keeps the files of checkpoints from being deleted
 
-	manifestSynced, manifestChecked atomic.Pointer[manifestEnd] // see checkManifest
+	// The end of the MANIFEST's last fsynced record, and how far checkManifest has verified it.
+	manifestSynced, manifestChecked atomic.Pointer[manifestEnd]
 
-	written  atomic.Int64 // the revision up to which Pebble has all changes
-	complete atomic.Int64 // likewise, but without a command of which only some parts are written
+	// Both are raised after Pebble has the batch, and a reader loads them before it opens its iterator. So they may
+	// understate what it sees, and never overstate it.
+	written  atomic.Int64 // the newest revision that a read may ask for; it may be that of a command in parts
+	complete atomic.Int64 // the newest revision of which Pebble has all changes
 
-	steps          atomic.Int64 // of all finished reads: see stepsOf
+	steps          atomic.Int64 // iterator steps of all finished reads: see stepsOf
 	tombstoneSteps atomic.Int64 // those spent on Pebble's tombstones, since the last full compaction
 
-	cacheBytes        atomic.Int64 // see resizeCache
-	valuesExceedCache atomic.Bool
-	hasFewValues      atomic.Bool // see compression
+	// resizeCache sets these.
+	cacheBytes        atomic.Int64 // the part of the shared block cache that this store needs
+	valuesExceedCache atomic.Bool  // large values are read past the block cache: see uncached.go
+	hasFewValues      atomic.Bool  // new values may stay uncompressed: see compression.go
 
 	pace    pace
 	counts  counts
 	listing atomic.Bool // listBlocks is running
 	bulk    *bulkLoader // between AddSorted and EndSorted
 
+	// These decide when disk space is freed: see reclaim.go.
 	rewrite             blobRewrite
-	reclaiming          atomic.Bool
-	lowSpace            atomic.Bool  // the disk has little free space
-	lacksSpaceForCopy   atomic.Bool  // it has less than all versions take
-	trimmedAtCompaction atomic.Int64 // Trimmed at the time of the last full compaction
+	reclaiming          atomic.Bool  // a full compaction is running
+	lowSpace            atomic.Bool  // the disk has less than lowSpaceBytes free
+	lacksSpaceForCopy   atomic.Bool  // it has less free than all versions take
+	trimmedAtCompaction atomic.Int64 // Trimmed at the start of the last full compaction
 	// Only Trim uses these.
-	trimmedAtCheck int64    // Trimmed when reclaim last checked the size of the files
-	stepsAtCheck   int64    // likewise, tombstoneSteps
+	trimmedAtCheck int64    // Trimmed when reclaim last compared it with the size of the files
+	stepsAtCheck   int64    // tombstoneSteps when reclaim last compared it with the size of the tables
 	trimmer        *trimmer // nil: the last trim has reached its floor
 
 	lifecycle              // its mutex guards these, too:
@@ -269,7 +291,7 @@ func (s *store) awaitWriting(category pebblevfs.DiskWriteCategory) error {
 	return nil
 }
 
-// baseOptions returns the options that do not depend on a store. Pebble's self-test uses them too.
+// baseOptions returns the options that do not depend on a store. The self-test of Pebble uses them too.
 func baseOptions(memtableBytes int64) *pebble.Options {
 	p := &pebble.Options{
 		Comparer:                    comparer,
@@ -297,9 +319,7 @@ func baseOptions(memtableBytes int64) *pebble.Options {
 func (s *store) options() *pebble.Options {
 	o := &s.dataDir.Options
 	p := baseOptions(o.MemtableBytes)
-	files := checkingFS{s.dataDir.timedFS(), s.reportUnlessStopped, &s.rewrite}
-	p.FS = &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced}
-	p.Cache, p.Logger = s.dataDir.cache, logger{s}
+	p.FS, p.Cache, p.Logger = s.pebbleFS(), s.dataDir.cache, logger{s}
 	p.EventListener = &pebble.EventListener{
 		BackgroundError: s.backgroundError,
 		DataCorruption:  s.corruptionFound,
@@ -462,7 +482,7 @@ func (s *store) Succeed() error {
 		return err
 	}
 	//mutant:skip disk-restore-does-not-switch
-	if err := s.takeOver(false); err != nil {
+	if err := s.makeCurrent(false); err != nil {
 		s.fail(err)
 		return s.stopped()
 	}

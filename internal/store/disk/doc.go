@@ -25,6 +25,29 @@
 // Each version has an event, and both are removed together. An event names the version that it supersedes, so Trim need
 // not search for it.
 //
+// # Terms
+//
+// A version is what one put or delete wrote, and a tombstone is the version of a delete. Both stay until Trim removes
+// them, after an MVCC compaction. In this package, "compaction" alone means Pebble's merging of its files. That drops
+// Pebble's own tombstones, which it writes for each record that Trim deletes.
+//
+// Pebble buffers writes in memtables, and a flush writes them to a table in level 0, or L0. Long values go to blob
+// files. Its MANIFEST lists the files in use. Package pebblefmt has all that depends on their formats.
+//
+// # Where the models are
+//
+//	one database and its revisions     store           disk.go
+//	the directory, and its stores      dataDir         datadir.go
+//	the file systems below Pebble      store.pebbleFS  files.go
+//	counts and lists of keys           counts, block   counts.go, livekeys.go, segment.go
+//	backpressure; background pauses    pace; throttle  pace.go; throttle.go
+//	removal of compacted versions      trimState       trim.go, deletequeue.go, reclaim.go
+//	rollback of a partial command      Undo            undo.go
+//	files that are sent to a member    pinnedFiles     checkpoint.go
+//	the search for corruption          scrubProgress   scrub.go
+//	repair; from corrupt peers         repair          repair.go; rebuild.go
+//	offline recovery of keys           salvager        salvage.go
+//
 // # Crashes
 //
 // A very large command is written in several batches, each with the state from before the command. Undo rolls back

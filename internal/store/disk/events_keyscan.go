@@ -32,7 +32,7 @@ type keyScan struct {
 
 	segment  *segment         // the one being scanned; nil before the first
 	keys     *pebble.Iterator // over a segment that is not listed; nil until it is needed
-	versions *pebble.Iterator // over some versions of one key; likewise
+	versions *pebble.Iterator // over some versions of one key; nil until it is needed
 }
 
 // foundChange identifies a version.

@@ -13,8 +13,30 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/openfiles"
 )
 
-// pebbleFS returns the file system that Pebble uses for the directory.
-func (f *dataDir) pebbleFS() pebblevfs.FS {
+// pebbleFS returns the file system that Pebble gets. It is a stack of wrappers, each with one job. From the top:
+//
+//	pebblefmt.Open  adds its own, which pin the files of checkpoints and order the steps of a start
+//	guard           stops the store at a failed write, and hides that from Pebble; buffers and throttles writes
+//	checkingFS      verifies each read of a table or a blob file
+//	timedFS         times each operation, for the member's health; not in a deterministic store
+//	nativeTables    on the operating system's files, sends tables and blob files past the next two
+//	diskfs          adapts a vfs.FS to Pebble's interface
+//	stagefs         holds back the changes of Open until the first write: see dataDir.stage
+//
+// The order matters. timedFS is below guard, or the throttle's pauses would count as the disk's delay. It is below
+// checkingFS, or the time for checksums would. guard is above nativeTables: a table bypasses the stage, so guard delays
+// its creation until the stage is committed.
+//
+// For example, a flush calls Write with 4 KiB of a table. guard buffers that, and may pause. When its buffer is full,
+// timedFS times one write to the operating system's file. If that fails, guard stops the store, and Write still
+// succeeds.
+func (s *store) pebbleFS() pebblevfs.FS {
+	files := checkingFS{s.dataDir.timedFS(), s.reportUnlessStopped, &s.rewrite}
+	return &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.throttle, &s.manifestSynced}
+}
+
+// baseFS returns the part of that stack below timedFS. The scrubber and checkpoints read through it.
+func (f *dataDir) baseFS() pebblevfs.FS {
 	switch {
 	case f.Deterministic:
 		return diskfs.NewSteady(f.stage)

@@ -15,13 +15,15 @@ import (
 // guard wraps the file system that Pebble writes to. The first error stops the store, and no error is reported to
 // Pebble: it would retry forever, and after a failed MANIFEST fsync it would remove files that the MANIFEST may list.
 // Later writes are discarded. None of them is acknowledged, because the store has stopped.
+//
+// store.pebbleFS shows its position among the other wrappers.
 type guard struct {
 	vfs.FS
-	stopped  func() error
-	fail     func(error)
+	stopped  func() error                      // see lifecycle
+	fail     func(error)                       // stops the store
 	await    func(vfs.DiskWriteCategory) error // see store.awaitWriting
 	throttle *throttle
-	synced   *atomic.Pointer[manifestEnd]
+	synced   *atomic.Pointer[manifestEnd] // is set after each fsync of a MANIFEST
 }
 
 // do runs an operation that changes files, unless the store has stopped.

@@ -73,8 +73,9 @@ func TestCommitWhileAReaderOpens(t *testing.T) {
 	}
 }
 
-// TestFailedTakeover: until the placeholder is the store in use, it is not written, and the corrupt store stays whole.
-func TestFailedTakeover(t *testing.T) {
+// TestFailedReplacement: until the placeholder is the store in use, it is not written, and the corrupt store stays
+// whole.
+func TestFailedReplacement(t *testing.T) {
 	s, fs := newModelTest(t, 0).markedClone()
 	noError(t, s.startWriting())
 	before, err := fs.List("d/store-1")
@@ -101,7 +102,7 @@ func TestRestoreWhileARebuildWaits(t *testing.T) {
 	f.EvidenceDir = t.TempDir()
 	f.replacing.Store(&corruptionError{wholeStore, "test"})
 	var err error
-	pause.AtLock(t, &f.retiring, func() { err = s.takeOver(true) }, func() { f.replacing.Store(nil) })
+	pause.AtLock(t, &f.retiring, func() { err = s.makeCurrent(true) }, func() { f.replacing.Store(nil) })
 	if !errors.Is(err, errReplaced) {
 		t.Errorf("got %v", err)
 	}

@@ -12,6 +12,12 @@ import (
 // versions. Queues, locks and elections leave any number of them between a few live keys. So a sparse block, which is
 // mostly such garbage, lists its live keys in memory, and a scan seeks to each. The lists are not stored: after a
 // restart, the first scan of a sparse block finds the garbage.
+//
+// For example, a queue has had the keys job/0001 to job/9000, and only the last two exist. A walk of their block steps
+// over 8,998 deleted keys. With the list [job/8999 job/9000], a scan takes two seeks.
+//
+// A list has either all keys that exist in its block, or none, so its length says which: see isListed. Each commit
+// keeps it current. It is only a shortcut: dropping it changes no result.
 const (
 	// A block is sparse from garbageMin plus garbagePerKey iterator steps for each live key.
 	garbageMin, garbagePerKey = 32, 4
@@ -95,7 +101,8 @@ func (r *reader) listIfSparse(key string, garbage int64) error {
 	return err
 }
 
-// startList reports whether a reader that has all changes up to the revision should list the block of a key.
+// startList reports whether a reader that has all changes up to the revision should list the block of a key. The reader
+// walks the block without the lock, so finishList has to add the later changes, which c.recent must still have.
 func (c *counts) startList(key string, garbage, revision int64) (keys span, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

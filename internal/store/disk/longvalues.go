@@ -7,38 +7,38 @@ import (
 )
 
 // An uncachedValues keeps up to eight of Pebble's buffers, each as large as a value that it has read. No memory budget
-// covers them, and with cgo the garbage collector does not count them. So only a few readers may keep long values. The
-// others take turns to copy each to the Go heap, which is slower by a third.
+// covers them, and with cgo the garbage collector does not count them. So only a few readers may hold long values in
+// them. The others take turns to copy each to the Go heap, which is slower by a third.
 const (
 	longValueBytesMin = 128 << 10
-	// With values of 1.5 MiB, a reader that keeps its buffers may hold 12 MiB, and one that copies 3 MiB.
-	cacheBytesPerKeeper, cacheBytesPerCopy = 16 << 20, 8 << 20
+	// With values of 1.5 MiB, a reader that holds its buffers may take 12 MiB, and one that copies 3 MiB.
+	cacheBytesPerHolder, cacheBytesPerCopy = 16 << 20, 8 << 20
 )
 
 // longReads has the semaphores that bound the buffers of long values.
 type longReads struct {
-	keepers chan struct{} // nothing waits for this one, because its holder may be waiting for a client
+	holders chan struct{} // held until the reader is closed; nothing waits for it, as a client may delay that
 	copies  chan struct{} // held for one read
 }
 
 func newLongReads(cacheBytes int64) longReads {
 	return longReads{
-		keepers: make(chan struct{}, max(cacheBytes/cacheBytesPerKeeper, 1)),
+		holders: make(chan struct{}, max(cacheBytes/cacheBytesPerHolder, 1)),
 		copies:  make(chan struct{}, max(cacheBytes/cacheBytesPerCopy, 2)),
 	}
 }
 
-// mayKeep reports whether u may read a value of this length into its own buffers.
-func (u *uncachedValues) mayKeep(length int) bool {
-	if length < longValueBytesMin || u.isKeeper {
+// mayHold reports whether u may read a value of this length into its own buffers.
+func (u *uncachedValues) mayHold(length int) bool {
+	if length < longValueBytesMin || u.holdsBuffers {
 		return true
 	}
 	select {
-	case u.long.keepers <- struct{}{}:
-		u.isKeeper = true
+	case u.long.holders <- struct{}{}:
+		u.holdsBuffers = true
 	default:
 	}
-	return u.isKeeper
+	return u.holdsBuffers
 }
 
 // copyValue reads a value, and frees Pebble's buffers at once. The result is valid until the next call.

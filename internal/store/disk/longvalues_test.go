@@ -26,7 +26,7 @@ func TestConcurrentReadsOfLongValues(t *testing.T) {
 	const keys, length, readers = 48, 2 * longValueBytesMin, 12
 	synctest.Test(t, func(t *testing.T) {
 		fs := memfs.New()
-		o := Options{FS: fs, Dir: "d", CacheBytes: cacheBytesPerKeeper, MemtableBytes: 1 << 20}
+		o := Options{FS: fs, Dir: "d", CacheBytes: cacheBytesPerHolder, MemtableBytes: 1 << 20}
 		s := openWatchedStore(t, o)
 		applyCommands(t, s.Store, keys, func(i int) kv.Command {
 			return kv.Command{Put: &kv.PutRequest{Key: fmt.Appendf(nil, "%02d", i), Value: valueOfLength(i, length)}}
@@ -69,10 +69,10 @@ func TestConcurrentReadsOfLongValues(t *testing.T) {
 		}
 		all.Wait()
 		if most != 3 {
-			t.Errorf("%d reads of long values run at a time, want one keeper and two copies", most)
+			t.Errorf("%d reads of long values run at a time, want one holder and two copies", most)
 		}
-		if n := len(s.disk.(*store).dataDir.longReads.keepers); n > 0 {
-			t.Errorf("%d closed readers still count as keepers", n)
+		if n := len(s.disk.(*store).dataDir.longReads.holders); n > 0 {
+			t.Errorf("%d closed readers still count as holders", n)
 		}
 	})
 }

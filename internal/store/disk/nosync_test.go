@@ -18,7 +18,7 @@ func TestUnsafeNoFsync(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range []string{"000001.sst", "000002.blob", "MANIFEST-000003"} {
-			file, err := f.pebbleFS().Create(filepath.Join(dir, name), "")
+			file, err := f.baseFS().Create(filepath.Join(dir, name), "")
 			if err != nil {
 				t.Fatal(err)
 			}

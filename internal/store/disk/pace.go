@@ -10,12 +10,22 @@ import (
 )
 
 // pace applies backpressure, so that writes do not outrun the disk. Pebble has its own write stalls, but they block
-// forever if the disk fails.
+// forever if the disk fails. So they are switched off, and every wait here also ends when the store fails.
+//
+// Writes fill memtables, flushes turn those into tables in L0, and compactions move these down. Overlapping tables in
+// L0 form sublevels, and a read has to search each. pace bounds both queues: a write waits while the memtables take
+// memtablesMax times their size, or while L0 has sublevelsMax sublevels, or fewer if file descriptors are scarce.
+//
+// Pebble's metrics are too expensive for each batch, so the check runs once per quarter of a memtable, and the bounds
+// can be exceeded by that much and one batch. With the defaults, the batch that completes 8 MiB checks. If the
+// memtables have 128 MiB, it suspends the throttle, and checks again whenever a flush or a compaction ends.
+//
+// pace delays writes for the sake of background work. throttle does the opposite.
 type pace struct {
-	written   atomic.Int64  // bytes, since the memtables' size was last checked
-	unflushed atomic.Int64  // bytes, since the last flush started
+	written   atomic.Int64  // bytes of the batches since the last check
+	unflushed atomic.Int64  // bytes of the batches since the last flush started; only a small store counts them
 	progress  chan struct{} // signaled when a flush or a compaction finishes
-	flushes   atomic.Int64  // in a deterministic store
+	flushes   atomic.Int64  // counted only in a deterministic store: see runMaintenance
 
 	throttle *throttle
 	flushing atomic.Pointer[chan struct{}] // closed when the flush in progress finishes; nil if there is none
@@ -41,7 +51,7 @@ func (p *pace) onFlushBegin(pebble.FlushInfo) {
 	done := make(chan struct{})
 	p.flushing.Store(&done)
 	p.unflushed.Store(0)
-	p.throttle.lead.Store(0)
+	p.throttle.flushSurplus.Store(0)
 }
 
 func (p *pace) onFlushEnd(pebble.FlushInfo) {

@@ -62,13 +62,21 @@ func (s *store) Rebuild(ctx context.Context, peers []rebuildSource) error {
 	return errors.Join(err, next.Close())
 }
 
-// rebuilder copies versions into an empty store.
+// rebuilder copies versions into an empty store, a page at a time, sorted by key and then oldest first. For each page
+// it gets the list of versions from one source, and then each value from any.
+//
+// For example, this member cannot read the value of b, nor the table block with the keys after c. It lists a to c
+// itself, and gets b's value from a peer. Its own next page fails, so a peer lists that.
+//
+// The invariant is that the copy has every version up to latest that a read between state.Compacted and state.Current
+// sees: a source ends a page at corruption, and never skips a version. The copy is a successor, so it disappears unless
+// finish finds as many keys in it as the state records.
 type rebuilder struct {
-	sources     []rebuildSource
+	sources     []rebuildSource // the own corrupt store comes first
 	to          *store
-	state       kv.DiskState
+	state       kv.DiskState  // of the own corrupt store
 	latest      kv.DiskChange // the last version that was copied
-	keys, bytes int64
+	keys, bytes int64         // DiskState.Keys and DiskState.Bytes of the copy so far
 }
 
 func (r *rebuilder) copyPage() (done bool, err error) {
@@ -169,5 +177,5 @@ func (r *rebuilder) finish(last *kv.DiskBatch) error {
 	if err := cmp.Or(r.to.Commit(last), r.to.Sync()); err != nil {
 		return err
 	}
-	return r.to.takeOver(true)
+	return r.to.makeCurrent(true)
 }

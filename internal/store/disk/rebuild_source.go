@@ -164,6 +164,9 @@ func (c *corruptStore) versions(request []byte) ([]byte, error) {
 }
 
 // versionPage encodes versions, which arrive sorted by key and then oldest first.
+//
+// Of a key's versions up to the compacted revision, reads see only the newest, and which one that is shows only when
+// the next arrives. So it is held back until then. With versions at 2, 4 and 7, and compacted 5, the page has 4 and 7.
 type versionPage struct {
 	compacted, current int64
 	b                  []byte
@@ -187,6 +190,7 @@ func (p *versionPage) visit(key []byte, v *kv.Stored) bool {
 	return !p.full()
 }
 
+// addHeld adds the held version, unless it is a tombstone before the compacted revision.
 func (p *versionPage) addHeld() {
 	if v := &p.held.Now; v.ModRevision > 0 && (v.Version.Version > 0 || v.ModRevision == p.compacted) {
 		p.add(&p.held)

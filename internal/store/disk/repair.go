@@ -28,7 +28,14 @@ const corruptFile = "CORRUPT"
 // evidenceFileBytesMax is the size above which a corrupt file is deleted instead of kept.
 const evidenceFileBytesMax = 256 << 20
 
-// repair is the corruption and repair state of a data directory.
+// repair is the corruption and repair state of a data directory. It is in one of these states:
+//
+//	found  replacing
+//	nil    nil        no corruption is known
+//	set    nil        step 1: the store is corrupt, and serves what it can read unless it has stopped
+//	nil    set        step 2: the caller has a placeholder, and the corrupt store is only read
+//
+// The invariant is that from step 2 on, no file of the corrupt store changes until currentFile names its replacement.
 type repair struct {
 	watching    atomic.Bool // Open has returned; a start that fails must not write corruptFile
 	reporting   sync.Once
@@ -210,9 +217,9 @@ func (s *store) isPlaceholder() bool {
 
 var errReplaced = errors.New("the corrupt store has been replaced")
 
-// takeOver makes s the store in use, and removes the corrupt store that it replaces, if any. A rebuilt store must not
-// replace a restored one, which is newer.
-func (s *store) takeOver(rebuilt bool) error {
+// makeCurrent makes s the store in use, and removes the corrupt store that it replaces, if any. A rebuilt store must
+// not replace a restored one, which is newer.
+func (s *store) makeCurrent(rebuilt bool) error {
 	f := s.dataDir
 	f.retiring.Lock()
 	defer f.retiring.Unlock()
@@ -251,7 +258,7 @@ func (f *dataDir) keepEvidence(d *corruptionError, all bool) error {
 		names, _ := f.stage.List(f.store(number)) // it may be missing
 		for _, name := range names {
 			from := fspath.Join(f.store(number), name)
-			info, err := f.pebbleFS().Stat(from)
+			info, err := f.baseFS().Stat(from)
 			wanted := from == d.where || pebblefmt.IsManifest(name)
 			if all || wanted && err == nil && info.Size() <= evidenceFileBytesMax {
 				if err := f.stage.Rename(from, fspath.Join(f.EvidenceDir, name)); err != nil {

@@ -79,8 +79,18 @@ type quietLogger struct{ pebble.Logger }
 
 func (quietLogger) Infof(string, ...any) {}
 
-// salvager merges the rows of all tables in a temporary database. A value there is: sequence number 8 | rowState |
-// value. So of two rows with one key, the greater bytes win.
+// salvager does by hand what Pebble does for a read, but goes on after corruption. It has two steps.
+//
+// First it merges the rows of all tables in a temporary database. A row is a write or a deletion of one Pebble key, and
+// that with the highest sequence number counts. A value there is: sequence number 8 | rowState | value. So of two rows
+// with one key, the greater bytes win. An unreadable block leaves a hole, between the keys of the rows around it.
+//
+// Then copyState writes the newest version of each key to the target. A hole may hide a newer version, and the older
+// one would silently take its place. So the invariant is that Salvaged reports each key that may differ: by name if the
+// events are readable, and otherwise in a range.
+//
+// For example, a was put at revisions 2 and 5, and the block with its version 5 is corrupt. The event of revision 5
+// still names a, so a is Lost. If events are unreadable too, a has the value of revision 2, and the hole is in Ranges.
 type salvager struct {
 	SalvageOptions
 	catalog pebblefmt.Catalog
@@ -91,13 +101,14 @@ type salvager struct {
 	err     error // the first error of db or Target, or ErrUnsupportedPebble
 }
 
+// rowState says how much of a row is known. Of two copies with one sequence number, the greater state wins.
 type rowState byte
 
 const (
-	rowAbsent rowState = iota
+	rowAbsent rowState = iota // no table has a readable row with the key
 	rowDeleted
-	rowValueLost
-	rowValueInferred
+	rowValueLost     // its key is known, and its value is unreadable
+	rowValueInferred // its value is from a blob file that inferBlobs has chosen
 	rowIntact
 )
 
@@ -131,6 +142,7 @@ func (s *salvager) open(number uint64, suffix string) (_ pebblefmt.File, done fu
 	return file, func() { f.Close() }
 }
 
+// tables returns the numbers of the tables to merge.
 func (s *salvager) tables() []uint64 {
 	all := slices.Sorted(maps.Keys(s.catalog.Tables))
 	present := fileNumbers(s.Source, pebblefmt.TableSuffix)
@@ -142,6 +154,7 @@ func (s *salvager) tables() []uint64 {
 	return slices.DeleteFunc(all, func(n uint64) bool { return s.catalog.Obsolete[n] })
 }
 
+// mergeTable merges the readable rows of a table, and records its holes.
 func (s *salvager) mergeTable(number uint64) {
 	file, done := s.open(number, pebblefmt.TableSuffix)
 	defer done()

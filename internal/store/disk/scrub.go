@@ -34,7 +34,20 @@ const (
 // scrubStats is what ScrubStatus returns.
 type scrubStats struct{ bytes, completed atomic.Int64 }
 
-// scrubProgress is the content of scrubFile.
+// scrubProgress is the content of scrubFile. A scrub verifies every checksum of the store in use, to find corruption in
+// files that nothing reads, while other members still have intact copies.
+//
+// It verifies the MANIFEST, and then the tables and blob files in the order of their numbers. They never change, and a
+// new one has a higher number, so one number says how far the scrub is. It skips a file that is deleted meanwhile, and
+// may leave one that is created meanwhile to the next scrub.
+//
+// The invariant is completed <= started, and a scrub is in progress exactly if they differ. For example:
+//
+//	started  completed  store  file
+//	Monday   Monday     1      80    none is in progress; the next is due one interval after Monday
+//	Friday   Monday     1      57    even after a restart, it continues after file 57, or starts over in another store
+//
+// completed advances only when each file has passed. One that cannot be verified keeps it where it is.
 type scrubProgress struct {
 	started, completed int64  // when the latest scrub, and the latest complete one, started: in Unix milliseconds
 	store, file        uint64 // the numbers of the last file that was verified
@@ -171,7 +184,7 @@ func (s *store) checkFiles() error {
 	if err != nil {
 		return err
 	}
-	files, dir := s.dataDir.pebbleFS(), s.dataDir.store(s.number)
+	files, dir := s.dataDir.baseFS(), s.dataDir.store(s.number)
 	for name, size := range live {
 		at := fspath.Join(dir, name)
 		info, err := files.Stat(at)
@@ -257,7 +270,7 @@ func (f *dataDir) openStored(name string, direct bool) (checkpoint.Content, erro
 			return file, nil
 		}
 	}
-	return f.pebbleFS().Open(name)
+	return f.baseFS().Open(name)
 }
 
 // verifyStored verifies a table as it is on the disk, bypassing the page cache. pace may be nil.

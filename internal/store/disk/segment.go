@@ -6,7 +6,15 @@ import (
 	"slices"
 )
 
-// segment is the part of a key range that lies in one block.
+// segment is the part of a key range that lies in one block of counts. A read seeks to each of its keys if it is
+// listed, and otherwise walks through all its records, including those of deleted keys: see livekeys.go.
+//
+// A block lists the keys that exist now, but a read is at a revision. So the list is rewound: the creations and
+// deletions after that revision, which counts.recent has, are undone. If the block lists [a f], and b was deleted at
+// revision 8 and f created at 9, then a read at 7 gets [a b].
+//
+// The invariant is that keys lacks no key that exists at the read's revision. It may have others, which the read
+// finds to be absent.
 type segment struct {
 	span
 	listed   bool     // the read needs no keys but these:
@@ -14,7 +22,9 @@ type segment struct {
 	sparseAt int64    // see block.sparseAt
 }
 
-// A block's list is rewound to an older revision only if that is cheaper than walking its garbage.
+// To rewind a list, a read passes all later creations and deletions, called deltas, of the whole store. Without the
+// list it would take block.garbage more iterator steps, each of which costs as much as deltasPerStep deltas. So it uses
+// the list only for up to deltasFree + deltasPerStep*garbage deltas, and never for more than deltasMax.
 const deltasFree, deltasPerStep, deltasMax = 64, 8, 1 << 14
 
 // segments yields the segments of a range that may have keys at a revision.

@@ -14,13 +14,29 @@ import (
 
 // throttle spreads Pebble's flushes and compactions over time. At full speed they run in bursts, on all members at
 // once, and write latency doubles meanwhile. So while the store is being written to, they pause after each slice of
-// work. They do not pause when they lag, or writes would soon stall.
+// work. They do not pause when they lag, or writes would soon stall: see pace.
+//
+// A slice is the time that a class of work has run since its last pause, and ends at a write to a file. The pause is a
+// percentage of it. After a slice of 2 ms:
+//
+//	a flush that is ahead of the commits        6 ms    flushPause
+//	a flush that is not                         none
+//	a compaction, with up to 4 sublevels in L0  3 ms    compactionPause
+//	with 8 sublevels                            1.5 ms
+//	with 12 or more                             none
+//	any work, 200 ms after the last commit      none    idleAfter
+//
+// Compactions also pause less while the files are much larger than the versions in them.
+//
+// The throttle only delays work, and no pause exceeds three times sliceMax. No result depends on it.
 type throttle struct {
 	now   func() time.Duration
 	sleep func(time.Duration)
 
-	until             atomic.Int64 // pauses stop at this time, unless there is another write
-	lead              atomic.Int64 // bytes by which the flush is ahead of the writes
+	until atomic.Int64 // pauses stop at this time, unless there is another commit
+	// flushSurplus is the bytes that the current flush has written, minus flushRate percent of those committed since it
+	// started. The flush is ahead of the commits while that is positive.
+	flushSurplus      atomic.Int64
 	compactionPercent atomic.Int64 // pause of a compaction, in percent of the slice's duration
 
 	flushes, compactions workClass
@@ -41,10 +57,10 @@ const (
 
 	// flushPause and compactionPause are the longest pauses, in percent of the preceding slice.
 	flushPause, compactionPause = 300, 150
-	// flushLead is how many bytes a flush must write per 100 that are committed meanwhile, before it may pause. So it
+	// flushRate is how many bytes a flush must write per 100 that are committed meanwhile, before it may pause. So it
 	// finishes when the next memtable is two thirds full. With time-based pauses alone it finishes too late on busy
 	// CPUs.
-	flushLead = 150
+	flushRate = 150
 
 	// Compactions pause less above the low threshold, and not at all above the high one. The thresholds apply to the
 	// number of L0 sublevels, and to the store's size on disk in percent of its versions' size. See also reclaimShare.
@@ -69,7 +85,7 @@ func newThrottle() *throttle {
 
 // recordWrite records a write of the given size to the memtable.
 func (r *throttle) recordWrite(bytes int64) {
-	r.lead.Add(-bytes * flushLead / 100)
+	r.flushSurplus.Add(-bytes * flushRate / 100)
 	r.until.Store(int64(r.now() + idleAfter))
 }
 
@@ -92,7 +108,7 @@ func rampDown(x, low, high int64) int64 {
 func (r *throttle) afterWrite(category vfs.DiskWriteCategory, bytes int) {
 	switch category {
 	case pebblefmt.FlushCategory:
-		if r.lead.Add(int64(bytes)) > 0 {
+		if r.flushSurplus.Add(int64(bytes)) > 0 {
 			r.pause(&r.flushes, flushPause)
 		}
 	case pebblefmt.CompactionCategory, pebblefmt.RewriteCategory:

@@ -11,8 +11,24 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// trimState is Trim's progress. Each change makes the previous version obsolete. A tombstone is obsolete itself, but
-// only once the floor is past it. So a trim has two cursors.
+// trimState is Trim's progress. Trim removes the versions that no read at its floor or later sees, where the floor is
+// the revision of an MVCC compaction.
+//
+// It walks the events up to the floor. Each change makes the previous version of its key obsolete. A tombstone is
+// obsolete itself, but only once the floor is past it: a watch from the floor still reports the delete. So a trim has
+// two cursors. If a key was put at revisions 2 and 4, and deleted at 6:
+//
+//	floor  removes             replaced  deletes
+//	6      versions 2 and 4    7         6
+//	8      the tombstone at 6  9         8
+//
+// The invariants:
+//
+//   - deletes is never after replaced, and neither moves back.
+//   - A version is deleted in the same batch as its event. A tombstone goes no earlier than the versions before it, or
+//     the key would exist again.
+//   - Each batch of deletes has the trimState that is true after it. So a trim resumes after a crash, and counts no
+//     version twice.
 type trimState struct {
 	replaced position // versions that were superseded by changes before this position are removed
 	deletes  position // tombstones before this position are removed
@@ -235,7 +251,8 @@ func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 	return 0, events.Error()
 }
 
-// trimmer finds the versions that no read at the floor or later sees.
+// trimmer is a trim in progress, between calls of Trim. It finds the versions that no read at the floor or later sees,
+// and queues them. So its cursors are ahead of the stored ones, store.trim, by what is in the queue.
 type trimmer struct {
 	trimState // as it will be when all queued keys are deleted
 	// The floor is fixed until then. A walk to a higher floor would start at this floor's revision, and count a version
@@ -243,11 +260,13 @@ type trimmer struct {
 	floor int64
 	queue deleteQueue
 
-	writtenAtStart int64 // DiskState.Bytes when the queue was last empty
+	writtenAtStart int64 // DiskState.Bytes at the start of the trim, or at its last bulk batch
 }
 
 func (t *trimmer) end() position { return position{mod: t.floor + 1} }
-func (t *trimmer) walked() bool  { return !t.replaced.before(t.end()) }
+
+// walked reports whether all changes up to the floor are processed. Their versions may still be queued.
+func (t *trimmer) walked() bool { return !t.replaced.before(t.end()) }
 
 // advance records that all changes before a position are processed.
 func (t *trimmer) advance(m position) {

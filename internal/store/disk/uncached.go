@@ -20,9 +20,9 @@ type uncachedValues struct {
 	files   pebblefmt.BlobFiles
 	fetcher pebblefmt.Fetcher
 
-	long     longReads
-	isKeeper bool   // it counts in long.keepers
-	copied   []byte // the result of copyValue
+	long         longReads
+	holdsBuffers bool   // it counts in long.holders
+	copied       []byte // the result of copyValue
 }
 
 // largeValue is v.Value. The result is valid until the next call.
@@ -31,7 +31,7 @@ func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
 		value, _, err := v.Value(nil)
 		return value, err
 	}
-	if length := int(v.Fetcher.Attribute.ValueLen); !r.uncached.mayKeep(length) {
+	if length := int(v.Fetcher.Attribute.ValueLen); !r.uncached.mayHold(length) {
 		return r.uncached.copyValue(pebblefmt.HandleOf(v), length)
 	}
 	return r.uncached.fetcher.Value(v)
@@ -73,8 +73,8 @@ func (u *uncachedValues) close() error {
 		return nil
 	}
 	err := u.fetcher.Close()
-	if u.isKeeper {
-		<-u.long.keepers
+	if u.holdsBuffers {
+		<-u.long.holders
 	}
 	*u = uncachedValues{}
 	spareUncachedValues.Put(u)

@@ -11,6 +11,14 @@ const undoBytes = 1 << 20
 
 // Undo removes the versions of the revision after the current one: the parts of a command that a crash has interrupted.
 // It works backwards from the last change, so a crash during Undo leaves a prefix of the parts.
+//
+// Such a command is too large for one batch, and only its last batch advances the state: see store. For example, the
+// current revision is 9, and a delete of 30,000 keys has written the sub-revisions 0 to 19,999 of revision 10. The log
+// will apply the delete again, so Undo first removes those tombstones, from 19,999 down.
+//
+// The event of each change has the key's previous version, which is all that is needed to invert it. Each batch of Undo
+// deletes versions with their events, and restores the counts and the leases of their keys. It leaves the state as it
+// is.
 func (s *store) Undo() error {
 	if err := s.acquire(); err != nil {
 		return err

@@ -59,7 +59,7 @@ func (f valueFetcher) Fetch(h keyorder.Handle, length int) ([]byte, error) {
 func (f valueFetcher) Close() error { return wrap(f.u.close()) }
 
 func (u *uncachedValues) fetch(h keyorder.Handle, length int) ([]byte, error) {
-	if !u.mayKeep(length) {
+	if !u.mayHold(length) {
 		return u.copyValue(h, length)
 	}
 	return u.fetchIntoBuffers(h, length)

@@ -64,6 +64,6 @@
 //   - costs: flushes and compactions create files with [FlushCategory] and [CompactionCategory], [NodeBytes] and
 //     [FileBytes] are right, and a compaction waits only for another one or for a flush. Needed by: throttling, bulk
 //     deletes, reclaiming space, and an idle process. If broken: background work runs at other times, with the same
-//     result. Tests: TestPebbleRests, TestBulkPassesTheMemtable, TestGarbageEndsPausesAfterRestart,
+//     result. Tests: TestPebblePauses, TestBulkPassesTheMemtable, TestGarbageEndsPausesAfterRestart,
 //     TestSchedulerStartsCompactionsOnEvents, TestBrokenCosts.
 package pebblefmt

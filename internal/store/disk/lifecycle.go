@@ -8,6 +8,10 @@ import (
 
 // lifecycle is a store's error state and reference count. Pebble continues after errors, and panics if it is used after
 // Close. So every use of Pebble holds a reference, and a failed store closes Pebble when the last one is released.
+//
+// A store is running, then stopped, then closed, and never goes back. Close stops it with errClosed. For example, a
+// flush fails while a reader is open: fail sets err, and each later acquire returns it. The reader goes on. Its release
+// brings refs to zero, and closes Pebble.
 type lifecycle struct {
 	failed chan struct{} // closed when err is set
 	closed chan struct{} // closed after Pebble is closed

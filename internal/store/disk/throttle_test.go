@@ -13,14 +13,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// TestRests: flushes and compactions pause only while there are writes and they do not lag.
-func TestRests(t *testing.T) {
+// TestPauses: flushes and compactions pause only while there are writes and they do not lag.
+func TestPauses(t *testing.T) {
 	const flush, merge, ms, gb = pebblefmt.FlushCategory, pebblefmt.CompactionCategory, time.Millisecond, 1 << 30
 	for _, c := range []struct {
 		name        string
 		before      func(*throttle)
 		category    vfs.DiskWriteCategory
-		piece, want time.Duration
+		slice, want time.Duration
 	}{
 		{"a compaction", func(*throttle) {}, merge, 2 * ms, 3 * ms},
 		{"after a pause", func(*throttle) {}, merge, 100 * ms, 15 * ms},
@@ -39,15 +39,15 @@ func TestRests(t *testing.T) {
 		r.adjust(0, gb, gb)
 		r.recordWrite(0)
 		c.before(r)
-		now += c.piece
+		now += c.slice
 		if r.afterWrite(c.category, 1000); slept != c.want {
-			t.Errorf("%s: a rest of %v after %v, want %v", c.name, slept, c.piece, c.want)
+			t.Errorf("%s: a pause of %v after %v, want %v", c.name, slept, c.slice, c.want)
 		}
 	}
 }
 
-// TestPebbleRests: Pebble's flushes and compactions use the write categories that throttle expects.
-func TestPebbleRests(t *testing.T) {
+// TestPebblePauses: Pebble's flushes and compactions use the write categories that throttle expects.
+func TestPebblePauses(t *testing.T) {
 	const keys = 500
 	d, err := Open(Options{Dir: t.TempDir() + "/d", MemtableBytes: 1 << 20})
 	if err != nil {
