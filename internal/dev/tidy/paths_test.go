@@ -24,10 +24,12 @@ func TestPathsPlanted(t *testing.T) {
 
 var goFile = regexp.MustCompile(`[a-z_]+(?:/[a-z_]+)*/[a-z_]+\.go\b`)
 
+// checkPaths accepts paths from the root, and from internal/server.
 func checkPaths(src *source, name string, text []byte) (found []finding) {
 	for _, m := range goFile.FindAllIndex(text, -1) {
 		path := string(text[m[0]:m[1]])
-		if !slices.ContainsFunc(src.files, func(f *file) bool { return f.path == path }) {
+		isNamed := func(f *file) bool { return f.path == path || f.path == "internal/server/"+path }
+		if !slices.ContainsFunc(src.files, isNamed) {
 			line := 1 + bytes.Count(text[:m[0]], []byte("\n"))
 			found = append(found, finding{name, line, fmt.Sprintf("there is no %s", path)})
 		}
