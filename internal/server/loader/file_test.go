@@ -10,7 +10,7 @@ import (
 
 // FuzzConfigFile: any configuration file is either read, or rejected as invalid input.
 func FuzzConfigFile(f *testing.F) {
-	samples, err := filepath.Glob("../../../../cmd/balsa/e2e/testdata/settings/*.yml")
+	samples, err := filepath.Glob("../../../cmd/balsa/e2e/testdata/settings/*.yml")
 	if err != nil {
 		f.Fatal(err)
 	}

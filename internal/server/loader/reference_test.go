@@ -15,7 +15,7 @@ import (
 // TestSettingsPage: docs/reference/settings.md agrees with the table of settings. With -update the test writes the
 // page's tables again.
 func TestSettingsPage(t *testing.T) {
-	const name = "../../../../docs/reference/settings.md"
+	const name = "../../../docs/reference/settings.md"
 	page, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

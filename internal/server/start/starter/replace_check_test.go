@@ -286,15 +286,18 @@ func TestDryRunWithAStoppedPeer(t *testing.T) {
 // TestDryRunKeepsItsLoginFromAnotherCluster: the host that --join names now runs another cluster.
 func TestDryRunKeepsItsLoginFromAnotherCluster(t *testing.T) {
 	onSecured(t, func(s *secured) {
+		c := withLogin(s.config("c", "c"))
+		c.AutoReplace, c.InitialCluster, c.JoinEndpoints = true, nil, []string{"http://x:2379", "http://b:2379"}
+		s.restart(c)
 		x, audit := s.config("x", "x"), filepath.Join(s.root, "audit.log")
 		x.InitialCluster, x.AuditLog, x.AuditCalls, x.AuditLogBytes = initialCluster("x"), audit, []string{"all"}, 1<<30
 		_, err := s.openAll(x)
 		s.must(err)
 		(&secured{testbed: s.testbed}).enableAuth("x")
-		c := withLogin(s.config("c", "c"))
-		c.AutoReplace, c.InitialCluster, c.JoinEndpoints = true, nil, []string{"http://x:2379", "http://b:2379"}
-		s.restart(c)
-		time.Sleep(time.Minute)
+		s.members["a"].Close()
+		time.Sleep(10 * time.Second)
+		s.start("a") // a peer that comes back makes a dry run due
+		s.expectDryRun("c", works)
 		text, err := os.ReadFile(audit)
 		s.must(err)
 		for line := range strings.Lines(string(text)) {
@@ -302,7 +305,6 @@ func TestDryRunKeepsItsLoginFromAnotherCluster(t *testing.T) {
 				s.Errorf("the other cluster has logged %s", line)
 			}
 		}
-		s.expectDryRun("c", works)
 	})
 }
 
