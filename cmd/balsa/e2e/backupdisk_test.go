@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testrestore"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/disk"
@@ -51,6 +52,16 @@ func alone(dir string) node.Config {
 	return node.Config{Dir: dir, ID: 1, Members: []node.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
 
+// restoreStore creates a data directory from a store, and describes it.
+func restoreStore(t *testing.T, dir string, store *kv.Store, o testrestore.Options) backup.Info {
+	t.Helper()
+	noError(t, testrestore.Restore(alone(dir), store, o))
+	restored, info, err := backup.Read(dir, backup.Options{})
+	noError(t, err)
+	noError(t, restored.Close())
+	return info
+}
+
 // TestBackupOnDisk: reading and restoring a data directory or an etcd file gives the same result through disk as
 // through memory.
 func TestBackupOnDisk(t *testing.T) {
@@ -68,12 +79,12 @@ func TestBackupOnDisk(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for i, o := range []backup.RestoreOptions{{}, {KeepRevisions: true}, {}, {KeepRevisions: true}} {
+	for i, o := range []testrestore.Options{{}, {IsExactCopy: true}, {}, {IsExactCopy: true}} {
 		dir := t.TempDir()
 		first, second, third := filepath.Join(dir, "1"), filepath.Join(dir, "2"), filepath.Join(dir, "3")
 		if i < 2 {
-			keep := backup.RestoreOptions{KeepRevisions: true}
-			if _, err := backup.Restore(alone(first), smallStore(t), keep); err != nil {
+			keep := testrestore.Options{IsExactCopy: true}
+			if err := testrestore.Restore(alone(first), smallStore(t), keep); err != nil {
 				t.Fatal(err)
 			}
 		} else {
@@ -91,16 +102,9 @@ func TestBackupOnDisk(t *testing.T) {
 		if err != nil || got != want {
 			t.Fatalf("it has %+v, %v; want %+v", got, err, want)
 		}
-		if want, err = backup.Restore(alone(second), inMemory, o); err != nil {
-			t.Fatal(err)
-		}
-		opened, o.OpenDisk = 0, open
-		if got, err = backup.Restore(alone(third), onDisk, o); err != nil || got != want || opened != 1 {
-			t.Errorf("restored is %+v, %v, with %d disks; want %+v", got, err, opened, want)
-		}
-		// The store can be closed also if nothing was restored.
-		if _, err := backup.Restore(alone(third), onDisk, o); !errors.Is(err, balsa.ErrDataDirNotEmpty) {
-			t.Errorf("restore into a data directory in use: %v", err)
+		want, got = restoreStore(t, second, inMemory, o), restoreStore(t, third, onDisk, o)
+		if got != want || opened != i+1 {
+			t.Errorf("restored is %+v, with %d disks; want %+v", got, opened, want)
 		}
 		closeStore(onDisk)
 	}
@@ -127,10 +131,9 @@ func TestEtcdDataDirOnDisk(t *testing.T) {
 		if err != nil || got != want {
 			t.Fatalf("%s: it has %+v, %v; want %+v", version, got, err, want)
 		}
-		restored, err := backup.Restore(alone(filepath.Join(t.TempDir(), "data")), store,
-			backup.RestoreOptions{OpenDisk: open, KeepRevisions: true})
-		if err != nil || restored.Hash != want.Hash {
-			t.Errorf("%s: restored is %+v, %v; want %+v", version, restored, err, want)
+		restored := restoreStore(t, filepath.Join(t.TempDir(), "data"), store, testrestore.Options{IsExactCopy: true})
+		if restored.Hash != want.Hash {
+			t.Errorf("%s: restored is %+v; want %+v", version, restored, want)
 		}
 		if err := store.Close(); err != nil {
 			t.Errorf("%s: %v", version, err)

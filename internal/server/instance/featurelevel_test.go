@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testrestore"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
@@ -140,8 +141,8 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 			for _, c := range configs {
 				store, _, err := backup.Read(old.Dir, backup.Options{})
 				if err == nil {
-					_, err = backup.Restore(c.BootstrapConfig(c.Identity), store, backup.RestoreOptions{})
-					backup.CloseStore(store)
+					err = testrestore.Restore(c.BootstrapConfig(c.Identity), store, testrestore.Options{})
+					store.Close()
 				}
 				if err != nil {
 					t.Fatal(err)

@@ -157,7 +157,7 @@ func testSnapshotAfterACrash(t *testing.T) {
 func readInfo(path string) (backup.Info, error) {
 	store, info, err := backup.Read(path, backup.Options{})
 	if err == nil {
-		backup.CloseStore(store)
+		store.Close()
 	}
 	return info, err
 }

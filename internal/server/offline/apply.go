@@ -18,7 +18,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -138,8 +137,8 @@ func (d *Dir) build(ctx context.Context, p *recovery.Plan, member recovery.ID, s
 		address = "localhost:2380" // the member lists its advertised address when it starts
 	}
 	options := restore.Options{
-		History:   detach.History{Raise: p.Revision - p.KeptRevision(), KeepLeases: !p.EndsLeases()},
-		Verifying: func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },
+		Continuation: restore.Continuation{Raise: p.Revision - p.KeptRevision(), KeepLeases: !p.EndsLeases()},
+		Verifying:    func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },
 	}
 	//mutant:true recovery-ignores-the-archive
 	if !p.TakesArchive() {

@@ -33,7 +33,7 @@ func WithStore(ctx context.Context, load func(backup.OpenDisk) (*kv.Store, error
 				return err
 			}
 		}
-		defer backup.CloseStore(store)
+		defer store.Close()
 		return use(store)
 	})
 }

@@ -142,7 +142,7 @@ func (d *drill) readChanges(h *host, c contents) bool {
 			return false
 		}
 		maps.Copy(s.exists, subjectsOfStore(store).exists)
-		backup.CloseStore(store)
+		store.Close()
 	}
 	d.addChanges(c, s)
 	return true

@@ -68,7 +68,7 @@ func (d *drill) salvage(path string) contents {
 		}
 	}
 	if store, _, err := backup.Read(path, backup.Options{}); err == nil {
-		defer backup.CloseStore(store)
+		defer store.Close()
 		return d.contentsOfStore(store)
 	}
 	return contents{}

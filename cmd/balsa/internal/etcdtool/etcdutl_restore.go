@@ -23,7 +23,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/manualrestore"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 )
 
 // restoreCommand calls snapshot.Restore with etcdutl's defaults.
@@ -83,12 +82,14 @@ func (u *etcdutl) restoreFrom(ctx context.Context, fs *pflag.FlagSet, source str
 	if err != nil {
 		return err
 	}
-	history := detach.History{Raise: bump, KeepLeases: isOn(fs, "keep-leases"), IsExactCopy: isOn(fs, "exact-copy")}
+	options := restore.Options{Continuation: restore.Continuation{
+		Raise: bump, KeepLeases: isOn(fs, "keep-leases"), IsExactCopy: isOn(fs, "exact-copy"),
+	}}
 	app := *u.app
 	app.Stdout = io.Discard
 	app.Stderr = logWriter{u.app, "info"}
 	app.Environ = u.environWithoutEtcd
-	member, err := newmember.Load(&app, logWriter{u.app, "warn"}, serverFlagsOf(fs), restore.Options{History: history})
+	member, err := newmember.Load(&app, logWriter{u.app, "warn"}, serverFlagsOf(fs), options)
 	if err != nil {
 		return err
 	}

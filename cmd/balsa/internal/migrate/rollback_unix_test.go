@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testrestore"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -43,7 +44,7 @@ func runMember(t *testing.T, dir string, state *kv.Store) {
 			Dir: dir, FS: nosyncfs.OS(), ID: 1, Members: []node.Member{{ID: 1, Address: "a:1"}},
 			Network: memnet.New().Host("a"), Logger: slog.New(slog.DiscardHandler),
 		}
-		if _, err := backup.Restore(config, state, backup.RestoreOptions{KeepRevisions: true}); err != nil {
+		if err := testrestore.Restore(config, state, testrestore.Options{IsExactCopy: true}); err != nil {
 			t.Fatal(err)
 		}
 		n, err := node.Open(t.Context(), config, storemachine.New(teststore.New(t)))

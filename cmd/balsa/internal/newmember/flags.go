@@ -12,7 +12,6 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.
@@ -53,38 +52,38 @@ func (r *Flags) Register(cmd *cobra.Command) {
 
 // Load parses the flags, and calls Load with them.
 func (r *Flags) Load(a *cli.App, cmd *cobra.Command) (*Member, error) {
-	history, err := r.history(cmd.Flags())
+	continuation, err := r.continuation(cmd.Flags())
 	if err != nil {
 		return nil, err
 	}
-	options := restore.Options{History: history, WithoutUsers: r.withoutUsers, Drill: r.drill}
+	options := restore.Options{Continuation: continuation, WithoutUsers: r.withoutUsers, Drill: r.drill}
 	return Load(a, a.Stderr, serverflags.Given(cmd), options)
 }
 
-// history parses the flags for the revisions and the leases, and checks that they agree.
-func (r *Flags) history(fs *pflag.FlagSet) (h detach.History, err error) {
-	h.KeepLeases, h.IsExactCopy = r.keepLeases, r.exactCopy
+// continuation parses the flags for the revisions and the leases, and checks that they agree.
+func (r *Flags) continuation(fs *pflag.FlagSet) (c restore.Continuation, err error) {
+	c.KeepLeases, c.IsExactCopy = r.keepLeases, r.exactCopy
 	if fs.Changed("bump-revision") {
-		if h.Raise, err = ParseBump(fs.Lookup("bump-revision").Value.String()); err != nil {
-			return h, err
+		if c.Raise, err = ParseBump(fs.Lookup("bump-revision").Value.String()); err != nil {
+			return c, err
 		}
-		if r.exactCopy && h.Raise > 0 {
-			return h, cli.InputError("--exact-copy conflicts with --bump-revision %d: pass only one of them", h.Raise)
+		if r.exactCopy && c.Raise > 0 {
+			return c, cli.InputError("--exact-copy conflicts with --bump-revision %d: pass only one of them", c.Raise)
 		}
-		h.IsExactCopy = h.Raise == 0
+		c.IsExactCopy = c.Raise == 0
 	}
 	if !fs.Changed("mark-compacted") {
-		return h, nil
+		return c, nil
 	}
 	mark, err := loader.ParseBool(fs.Lookup("mark-compacted").Value.String())
 	if err != nil {
-		return h, cli.InputError("--mark-compacted %w", err)
+		return c, cli.InputError("--mark-compacted %w", err)
 	}
-	if mark != strconv.FormatBool(!h.IsExactCopy) {
-		return h, cli.InputError("--mark-compacted=%s conflicts with the other flags: the history is compacted "+
+	if mark != strconv.FormatBool(!c.IsExactCopy) {
+		return c, cli.InputError("--mark-compacted=%s conflicts with the other flags: the history is compacted "+
 			"exactly when the revision is bumped; omit --mark-compacted", mark)
 	}
-	return h, nil
+	return c, nil
 }
 
 // ParseBump parses the value of --bump-revision.

@@ -78,7 +78,7 @@ func showSnapshot(a *cli.App, path, format string, openDisk backup.OpenDisk) err
 	}
 	offlinecli.WarnOfDoubts(a, path, info)
 	users := store.Auth().Parts()
-	backup.CloseStore(store)
+	store.Close()
 	st := Status{
 		Hash: info.Hash, Revision: info.Revision, TotalKey: info.Keys, TotalSize: info.Bytes, Version: info.Version,
 		Kind: info.Kind, HashKV: info.Hash, Compacted: info.Compacted, Leases: info.Leases,

@@ -79,7 +79,7 @@ func loadDataDir(path, source string, o Options) (*kv.Store, node.DataDirInfo, e
 	config := node.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
 	dir, err := node.LoadDataDir(config, storemachine.New(store))
 	if err != nil {
-		CloseStore(store)
+		store.Close()
 	}
 	return store, dir, err
 }

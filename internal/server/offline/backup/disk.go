@@ -45,7 +45,3 @@ func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, abort func(),
 	l = kv.NewLoader(d, diskCacheBytes, compacted)
 	return l, func() { l.Abort(); d.Close() }, nil
 }
-
-// CloseStore closes a store that Read has returned. It ignores errors, because the disk's contents are no longer
-// needed.
-func CloseStore(s *kv.Store) { _ = s.Close() }

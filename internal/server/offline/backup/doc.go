@@ -1,7 +1,6 @@
-// Package backup is an implementation detail of the balsa command and the server: the import and export of a cluster's
-// data. Applications do not need it: package balsa backs up their state. It saves a snapshot of a running server, reads
-// the snapshots and data directories of etcd and Balsa, and writes snapshots that etcd can restore. Its API may change
-// in any release.
+// Package backup imports and exports a server's data. It saves a snapshot of a running server, reads the snapshots and
+// data directories of etcd and Balsa, and writes snapshots that etcd can restore. Package restore makes a data
+// directory of what it has read.
 //
 // # What it reads
 //
@@ -18,7 +17,4 @@
 // # What it writes
 //
 // WriteEtcd writes a db file in the format of etcd 3.6 and 3.7. `etcdutl snapshot restore` creates a member from it.
-//
-// Restore writes a loaded store into the data directory of a member of a new cluster. `balsa snapshot restore` does not
-// call it: that command uses Read, and writes the directory with package internal/server/offline/restore.
 package backup

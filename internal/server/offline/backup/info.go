@@ -61,7 +61,7 @@ func (o *Options) finishRead(s *kv.Store, i Info, err error) (*kv.Store, Info, e
 		return s, i, nil
 	}
 	if s != nil {
-		CloseStore(s)
+		s.Close()
 	}
 	return nil, Info{}, err
 }

@@ -32,9 +32,6 @@ type Options struct {
 	Progress func(done, total int64)
 }
 
-// progressBytes is how much is read or written between two calls of Progress.
-const progressBytes = 1 << 20
-
 func (o *Options) progress(done, total int64) {
 	if o.Progress != nil {
 		o.Progress(done, total)

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testrestore"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -25,20 +26,18 @@ func solo(dir string) node.Config {
 }
 
 // restored restores a store into a data directory and reads it back.
-func restored(t *testing.T, s *kv.Store, o backup.RestoreOptions) (*kv.Store, backup.Info) {
+func restored(t *testing.T, s *kv.Store, o testrestore.Options) (*kv.Store, backup.Info) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	reported, err := backup.Restore(solo(dir), s, o)
-	if err != nil {
+	if err := testrestore.Restore(solo(dir), s, o); err != nil {
 		t.Fatal(err)
 	}
 	got, info, err := backup.Read(dir, backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	reported.Bytes = info.Bytes // of all files
-	if reported != info {
-		t.Errorf("Restore reported %+v, but the directory has %+v", reported, info)
+	if want, err := s.HashKV(0); err != nil || info.Hash != want.Hash {
+		t.Errorf("the store has %+v, %v, but the directory has %+v", want, err, info)
 	}
 	return got, info
 }
@@ -51,7 +50,7 @@ func TestRestore(t *testing.T) {
 		kv.Command{KeepLeases: &kv.KeepLeasesRequest{Member: 5, Token: 9}})
 	want, _ := s.HashKV(0)
 	keys := s.LeaseKeys(7)
-	got, info := restored(t, s, backup.RestoreOptions{KeepRevisions: true})
+	got, info := restored(t, s, testrestore.Options{IsExactCopy: true})
 	if info.Hash != want.Hash || info.Revision != want.Revision || info.Compacted != 290 || info.Keys != 29 {
 		t.Errorf("there is %+v, want %+v", info, want)
 	}
@@ -72,7 +71,7 @@ func TestRestoreRaises(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, info := restored(t, s, backup.RestoreOptions{Raise: 1000})
+	got, info := restored(t, s, testrestore.Options{Raise: 1000})
 	if now := was + 1000; info.Revision != now || info.Compacted != now {
 		t.Errorf("it starts at revision %d, compacted at %d; want %d", info.Revision, info.Compacted, now)
 	}
@@ -102,7 +101,7 @@ func TestRestoreVerifies(t *testing.T) {
 	})
 	config := solo("data")
 	config.FS = fs
-	if _, err := backup.Restore(config, small(t), backup.RestoreOptions{}); err == nil {
+	if err := testrestore.Restore(config, small(t), testrestore.Options{}); err == nil {
 		t.Error("Restore succeeded although nothing was written")
 	}
 	fs.SetHook(nil)
@@ -110,7 +109,7 @@ func TestRestoreVerifies(t *testing.T) {
 		!strings.Contains(err.Error(), "partially restored") {
 		t.Errorf("a member starts from the directory: %v", err)
 	}
-	if _, err := backup.Restore(config, small(t), backup.RestoreOptions{}); err != nil {
+	if err := testrestore.Restore(config, small(t), testrestore.Options{}); err != nil {
 		t.Errorf("Restore failed on a healthy disk: %v", err)
 	}
 }

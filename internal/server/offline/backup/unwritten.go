@@ -22,7 +22,7 @@ func IsUnwritten(dataDir string) bool {
 	if err != nil {
 		return false
 	}
-	defer CloseStore(store)
+	defer store.Close()
 	users := store.Auth()
 	if info.Revision > 1 || info.Leases > 0 || len(users.Users())+len(users.Roles()) > 0 {
 		return false

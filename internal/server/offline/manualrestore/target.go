@@ -14,7 +14,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -84,7 +83,7 @@ func (t Target) create(
 	switch {
 	case errors.Is(err, balsa.ErrDataDirNotEmpty):
 		return Restored{}, dirInUse(dir, err)
-	case errors.Is(err, detach.ErrRaiseTooLarge):
+	case errors.Is(err, restore.ErrRaiseTooLarge):
 		return Restored{}, badinput.Errorf("%w", err)
 	case err != nil:
 		return Restored{}, err

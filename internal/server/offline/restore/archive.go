@@ -7,7 +7,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -61,7 +60,7 @@ func (w *workspace) replay(a *node.Archive, t node.ArchiveTarget) (*kv.Store, no
 type Trial struct {
 	Store *kv.Store
 	From  node.ReplayResult
-	detach.Content
+	Content
 }
 
 // Try restores a point of an archive into the empty directory dir.
@@ -70,7 +69,7 @@ func Try(ctx context.Context, dir string, a *node.Archive, t node.ArchiveTarget)
 	if err != nil {
 		return nil, err
 	}
-	s, err := detach.Summarize(store)
+	s, err := summarize(store)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}

@@ -26,7 +26,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/revclock"
@@ -35,7 +34,7 @@ import (
 
 // Options configure a restore. The zero value suits a server with default settings and clients of the old cluster.
 type Options struct {
-	detach.History
+	Continuation
 	// Above is the highest revision that clients may have seen, if an archive records it. Without a Raise, see Bump.
 	Above int64
 	// WithoutUsers drops the users and roles, and disables authentication.
@@ -63,7 +62,7 @@ type Options struct {
 // Result describes a restored data directory.
 type Result struct {
 	Cluster uint64
-	detach.Content
+	Content
 	Raised int64             // what was added to the revision, before the new cluster adds more
 	From   node.ReplayResult // set by FromArchive
 	// NewestUsersErr is why FromArchive has taken the last readable users for the newest ones.
@@ -152,7 +151,7 @@ func (j *job) fill(load source) error {
 	if err != nil {
 		return err
 	}
-	want, err := j.detach(store)
+	want, err := j.prepare(store)
 	err = errors.Join(err, store.Close(), osfile.RemoveAll(j.path(scratchDir)))
 	if err != nil {
 		return err
@@ -161,7 +160,7 @@ func (j *job) fill(load source) error {
 	if err != nil {
 		return err
 	}
-	if err := want.Compare(reopened); err != nil {
+	if err := want.compare(reopened); err != nil {
 		return errors.Join(err, reopened.Close())
 	}
 	j.store, j.result.Content = reopened, want.Content
@@ -169,11 +168,11 @@ func (j *job) fill(load source) error {
 	return nil
 }
 
-// detach turns the source's state into that of a new cluster.
-func (j *job) detach(store *kv.Store) (detach.Summary, error) {
+// prepare turns the source's state into that of a new cluster.
+func (j *job) prepare(store *kv.Store) (summary, error) {
 	if j.Check != nil {
 		if err := j.Check(store); err != nil {
-			return detach.Summary{}, err
+			return summary{}, err
 		}
 	}
 	if j.WithoutUsers {
@@ -185,7 +184,7 @@ func (j *job) detach(store *kv.Store) (detach.Summary, error) {
 		j.Raise = cmp.Or(j.Raise, Bump(revision, j.Above))
 		j.result.Raised = j.Raise
 	}
-	return detach.Store(store, j.History)
+	return detach(store, j.Continuation)
 }
 
 // readBack writes the store as a snapshot, and closes it.

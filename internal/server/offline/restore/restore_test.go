@@ -13,12 +13,12 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testrestore"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/teststore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/revclock"
@@ -62,11 +62,11 @@ func put(value string) kv.Command {
 // TestNewHistoryIsTheDefault: only a named option keeps the leases or the revisions.
 func TestNewHistoryIsTheDefault(t *testing.T) {
 	grant := kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 60}}
-	for h, want := range map[detach.History][2]bool{
+	for h, want := range map[Continuation][2]bool{
 		{}: {true, true}, {Raise: 5}: {true, true}, {KeepLeases: true}: {true, false}, {IsExactCopy: true}: {},
 	} {
 		config, store := member(t, 1), teststore.New(t)
-		_, err := run(t.Context(), config, Options{History: h}, applying(grant))
+		_, err := run(t.Context(), config, Options{Continuation: h}, applying(grant))
 		check(t, err)
 		_, err = node.LoadDataDir(config, storemachine.New(store))
 		check(t, err)
@@ -74,28 +74,28 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 			t.Errorf("%+v: a new history is due, and the lease has ended: %v, want %v", h, got, want)
 		}
 	}
-	tooHigh := Options{History: detach.History{Raise: revclock.Limit}}
-	if _, err := run(t.Context(), member(t, 1), tooHigh, applying()); !errors.Is(err, detach.ErrRaiseTooLarge) {
+	tooHigh := Options{Continuation: Continuation{Raise: revclock.Limit}}
+	if _, err := run(t.Context(), member(t, 1), tooHigh, applying()); !errors.Is(err, ErrRaiseTooLarge) {
 		t.Errorf("a bump to 15 digits: %v", err)
 	}
 }
 
-// The cluster ID is a hash of the whole state, so this compares the state with that of backup.Restore.
-func TestSameStateAsBackupRestore(t *testing.T) {
+// The cluster ID is a hash of the whole state, so this compares the state with that of testrestore.Restore.
+func TestSameStateAsThePlainRestore(t *testing.T) {
 	t.Parallel()
 	packed, err := os.ReadFile("../backup/testdata/3.7.3-folder.tar.gz")
 	check(t, err)
 	etcd := released.Unpack(t, packed)
 	inStore := member(t, 1)
-	exact, raised := detach.History{IsExactCopy: true}, detach.History{Raise: 5}
-	_, err = FromSnapshot(t.Context(), inStore, Snapshot{Path: etcd}, Options{History: exact, soleCopy: true})
+	exact, raised := Continuation{IsExactCopy: true}, Continuation{Raise: 5}
+	_, err = FromSnapshot(t.Context(), inStore, Snapshot{Path: etcd}, Options{Continuation: exact, soleCopy: true})
 	check(t, err)
 	seen := map[uint64]bool{}
-	for _, o := range []Options{{soleCopy: true}, {History: exact}, {History: raised}} {
+	for _, o := range []Options{{soleCopy: true}, {Continuation: exact}, {Continuation: raised}} {
 		store, _, err := backup.Read(etcd, backup.Options{})
 		check(t, err)
 		first := member(t, 1)
-		_, err = backup.Restore(first, store, backup.RestoreOptions{Raise: o.Raise, KeepRevisions: o.IsExactCopy})
+		err = testrestore.Restore(first, store, testrestore.Options{Raise: o.Raise, IsExactCopy: o.IsExactCopy})
 		check(t, err, store.Close())
 		want, _, _ := balsa.DataDirOwner(first.Dir)
 		for _, path := range []string{etcd, inStore.Dir} {
@@ -122,8 +122,8 @@ func TestSmallFileGivesTheSameState(t *testing.T) {
 	saved, err := io.ReadAll(r)
 	file := Snapshot{Path: filepath.Join(t.TempDir(), "saved.db")}
 	check(t, err, os.WriteFile(file.Path, saved, 0o600))
-	for _, h := range []detach.History{{}, {IsExactCopy: true}, {Raise: 5, KeepLeases: true}} {
-		o := Options{History: h}
+	for _, h := range []Continuation{{}, {IsExactCopy: true}, {Raise: 5, KeepLeases: true}} {
+		o := Options{Continuation: h}
 		got, err := FromSnapshot(t.Context(), member(t, 1), file, o)
 		check(t, err)
 		o.soleCopy = true

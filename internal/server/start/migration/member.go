@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
-	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -241,7 +241,7 @@ func (m *member) build(ctx context.Context, best status, fenced map[uint64]statu
 	err := m.catchUp(ctx, m.preparation.store, best)
 	if err == nil {
 		m.start = &start
-		if err := m.history(start).Require(m.preparation.store); err != nil {
+		if err := m.continuation(start).Require(m.preparation.store); err != nil {
 			return err
 		}
 		return seal(m.preparation.store, start)
@@ -259,12 +259,12 @@ func (m *member) build(ctx context.Context, best status, fenced map[uint64]statu
 	return err
 }
 
-// history says whether the cluster continues etcd's history. It does, unless writes may have been lost. A forced
-// directory may lag behind the others, or be an old copy.
-func (m *member) history(start etcddata.Log) detach.History {
+// continuation says whether the cluster continues etcd's history. It does, unless writes may have been lost. A
+// forced directory may lag behind the others, or be an old copy.
+func (m *member) continuation(start etcddata.Log) restore.Continuation {
 	//mutant:false 1 etcds-restore-continues-the-old-history
 	mayLackWrites := start.Restored || m.ForceNew
-	return detach.History{IsExactCopy: !mayLackWrites}
+	return restore.Continuation{IsExactCopy: !mayLackWrites}
 }
 
 // configuration converts etcd's members to a Raft configuration.

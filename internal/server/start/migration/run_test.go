@@ -87,7 +87,7 @@ func expectConverted(t *testing.T, c Config, want string) {
 func TestOnlyAMemberThatHasRunKeepsItsHistory(t *testing.T) {
 	for _, c := range []struct{ isRestored, isForced bool }{{}, {isRestored: true}, {isForced: true}} {
 		m := &member{Config: Config{Settings: &settings.Settings{ForceNew: c.isForced}}}
-		got := m.history(etcddata.Log{Restored: c.isRestored})
+		got := m.continuation(etcddata.Log{Restored: c.isRestored})
 		if got.IsExactCopy == (c.isRestored || c.isForced) || got.KeepLeases {
 			t.Errorf("%+v: got %+v", c, got)
 		}
