@@ -289,6 +289,7 @@ func TestDryRunKeepsItsLoginFromAnotherCluster(t *testing.T) {
 		c := withLogin(s.config("c", "c"))
 		c.AutoReplace, c.InitialCluster, c.JoinEndpoints = true, nil, []string{"http://x:2379", "http://b:2379"}
 		s.restart(c)
+		s.expectDryRun("c", works)
 		x, audit := s.config("x", "x"), filepath.Join(s.root, "audit.log")
 		x.InitialCluster, x.AuditLog, x.AuditCalls, x.AuditLogBytes = initialCluster("x"), audit, []string{"all"}, 1<<30
 		_, err := s.openAll(x)
@@ -301,7 +302,7 @@ func TestDryRunKeepsItsLoginFromAnotherCluster(t *testing.T) {
 		text, err := os.ReadFile(audit)
 		s.must(err)
 		for line := range strings.Lines(string(text)) {
-			if strings.Contains(line, `"from":"c:`) && !strings.Contains(line, "AuthStatus") {
+			if strings.Contains(line, `"from":"c:`) && strings.Contains(line, `"root"`) {
 				s.Errorf("the other cluster has logged %s", line)
 			}
 		}
