@@ -17,7 +17,7 @@ import (
 func randomHistory(t *testing.T, seed uint64) *kv.Store {
 	s, r := memdisk.NewStore(), rand.New(rand.NewPCG(seed, 0))
 	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
-		for range 2000 {
+		for i := range balsa.Index(2000) {
 			key := append(fmt.Append(nil, r.IntN(150)), make([]byte, r.IntN(3))...)
 			c := kv.Command{Put: &kv.PutRequest{Key: key, Value: bytes.Repeat(key, r.IntN(90)), Lease: r.Int64N(4)}}
 			switch n := r.IntN(300); {
@@ -28,7 +28,7 @@ func randomHistory(t *testing.T, seed uint64) *kv.Store {
 			case n < 80:
 				c = kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: key, RangeEnd: append(key, 1)}}
 			}
-			yield(balsa.NewEntry[kv.Command, kv.Response](1, 1, c, nil))
+			yield(balsa.NewEntry[kv.Command, kv.Response](i+1, 1, c, nil))
 		}
 	})
 	if err != nil {
