@@ -22,7 +22,7 @@ func (d *bulkFiles) State() kv.DiskState {
 
 func (*bulkFiles) Notes(func(string, []byte) error) error { return nil }
 func (*bulkFiles) Bulk() (bytes int, background bool)     { return 1 << 20, false }
-func (*bulkFiles) AwaitRoom(int) error                    { return nil }
+func (*bulkFiles) AwaitCapacity(int) error                { return nil }
 func (*bulkFiles) Trimmed() int64                         { return 0 }
 func (*bulkFiles) CacheMisses() int64                     { return 0 }
 func (*bulkFiles) Health() health.Store                   { return nil }

@@ -11,14 +11,14 @@ import (
 
 // Commit implements kv.Disk.
 func (s *store) Commit(batch *kv.DiskBatch) error {
-	if err := s.AwaitRoom(int(batchBytes(batch))); err != nil {
+	if err := s.AwaitCapacity(int(batchBytes(batch))); err != nil {
 		return err
 	}
 	return s.CommitNow(batch)
 }
 
-// AwaitRoom applies backpressure, as the first half of Commit: it waits while Pebble's flushes or compactions lag.
-func (s *store) AwaitRoom(bytes int) error {
+// AwaitCapacity applies backpressure, as the first half of Commit: it waits while Pebble's flushes or compactions lag.
+func (s *store) AwaitCapacity(bytes int) error {
 	if err := s.acquire(); err != nil {
 		return err
 	}

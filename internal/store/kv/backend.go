@@ -50,7 +50,7 @@ type backend struct {
 	// Owned by the applier.
 	pending
 	reader  cachedReader // serves the disk reads of commands; closed at each commit
-	unpaced int          // committed bytes that throttle has not yet passed to Disk.AwaitRoom
+	unpaced int          // committed bytes that throttle has not yet passed to Disk.AwaitCapacity
 	misses  int64        // Disk.CacheMisses at the start of the last batch: see takeMisses
 
 	// Owned by the applier, for large commands: see parts.go.

@@ -129,7 +129,7 @@ func (s *Store) throttle(bytes int) error {
 	bytes, d.unpaced = d.unpaced, 0
 	s.mu.Unlock()
 	defer s.mu.Lock()
-	if err := d.disk.AwaitRoom(bytes); err != nil {
+	if err := d.disk.AwaitCapacity(bytes); err != nil {
 		return d.fail(fmt.Errorf("kv: write to the store: %w", err))
 	}
 	return nil

@@ -29,9 +29,9 @@ type Disk interface {
 	// durable. The disk does not retain the batch's memory. It may write the batch later, in which case a later call
 	// returns any error.
 	Commit(b *DiskBatch) error
-	// AwaitRoom and CommitNow split Commit into backpressure and the write itself. Only Apply waits for a slow disk: a
-	// range read that writes the backlog must not.
-	AwaitRoom(bytes int) error
+	// AwaitCapacity and CommitNow split Commit into backpressure and the write itself. Only Apply waits for a slow
+	// disk: a range read that writes the backlog must not.
+	AwaitCapacity(bytes int) error
 	CommitNow(b *DiskBatch) error
 	// Bulk returns the preferred batch size in bytes, and whether the store may use the disk from a background
 	// goroutine. If it may not, the store's calls to the disk are deterministic.

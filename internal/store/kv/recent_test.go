@@ -32,7 +32,7 @@ type bulkReader struct {
 
 func (d *bulkMemDisk) Bulk() (int, bool) { return d.bytes, d.background }
 
-func (d *bulkMemDisk) AwaitRoom(int) error {
+func (d *bulkMemDisk) AwaitCapacity(int) error {
 	if d.stall != nil {
 		d.stall()
 	}

@@ -110,8 +110,8 @@ func (d *Disk) CommitNow(b *kv.DiskBatch) error { return d.Commit(b) }
 // Bulk implements kv.Disk.
 func (d *Disk) Bulk() (bytes int, background bool) { return d.bulkBytes, false }
 
-// AwaitRoom implements kv.Disk.
-func (*Disk) AwaitRoom(int) error { return nil }
+// AwaitCapacity implements kv.Disk.
+func (*Disk) AwaitCapacity(int) error { return nil }
 
 // SortDir implements kv.Disk.
 func (*Disk) SortDir() string { return "" }
