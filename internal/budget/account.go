@@ -140,8 +140,8 @@ func (a *Account) Take(bytes int64) error {
 	return nil
 }
 
-// HasRoom reports whether Take would leave the reserve for small requests alone.
-func (a *Account) HasRoom(bytes int64) bool {
+// FitsMainPool reports whether Take would leave the reserve for small requests alone.
+func (a *Account) FitsMainPool(bytes int64) bool {
 	return a == nil || a.budget == nil || a.budget.Held()+bytes <= a.budget.Capacity()
 }
 

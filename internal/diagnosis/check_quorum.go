@@ -205,10 +205,10 @@ func (c *cluster) noLeader() Finding {
 			remedy.Do(remedy.StartMembers, "Start %s with the data directories. ", list(f.Members)),
 			c.recoverIf("If those are lost,", ` keep all others, and run "{command}".`))
 	}
-	damaged, incomplete := c.filter(needsRepair), c.filter(hasIncompleteLog)
-	if len(damaged) > 0 && len(c.runningVoters())-len(incomplete) < c.quorum() {
+	corrupt, incomplete := c.filter(needsRepair), c.filter(hasIncompleteLog)
+	if len(corrupt) > 0 && len(c.runningVoters())-len(incomplete) < c.quorum() {
 		f.Problem = "There is no leader, because members that have lost a part of their log cannot vote yet."
-		f.Members = titles(damaged)
+		f.Members = titles(corrupt)
 		f.advice = remedy.Join(
 			condition.MountWAL(),
 			remedy.Do(remedy.StartMembers, "Start all members. "),
@@ -228,7 +228,7 @@ func (c *cluster) noLeader() Finding {
 
 func needsRepair(m *member) bool { return m.runs() && !m.Learner && m.seen.Report.Repair != "" }
 
-// hasIncompleteLog includes a resumed voter: it may be waiting for the entries that a damaged one has lost.
+// hasIncompleteLog includes a resumed voter: it may be waiting for the entries that a corrupt one has lost.
 func hasIncompleteLog(m *member) bool {
 	return needsRepair(m) || m.runs() && !m.Learner && m.seen.Report.Resuming
 }

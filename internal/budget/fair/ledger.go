@@ -1,5 +1,5 @@
 // Package fair shares a member's resources among its clients by one rule: when a resource is short, the client that
-// holds the most of it waits or is refused first.
+// holds the most of it waits or is rejected first.
 //
 // A Ledger records what one client holds and has used. A Pool applies the rule to memory, which is charged under locks
 // and so cannot block. A Queue applies it to scan slots and to writes, which wait for their turn.

@@ -24,7 +24,7 @@ const (
 	LegStepped
 	LegHandedOut
 
-	LegBegun // the leader's disk
+	LegWriteStarted // the leader's disk
 	LegWritten
 	LegSynced
 	LegMatched
@@ -32,7 +32,7 @@ const (
 	LegSent // a follower
 	LegReceived
 	LegFollowerHandedOut
-	LegFollowerBegun
+	LegFollowerWriteStarted
 	LegFollowerWritten
 	LegFollowerSynced
 	LegAcknowledged
@@ -57,7 +57,7 @@ type Way struct {
 // Waited reports whether the leg was on the write's critical path.
 func (w *Way) Waited(l Leg) bool {
 	switch {
-	case l >= LegBegun && l <= LegMatched:
+	case l >= LegWriteStarted && l <= LegMatched:
 		return w.Disk
 	case l >= LegSent && l <= LegHeard:
 		return !w.Disk
@@ -159,7 +159,7 @@ func (s spans) way(leader raft.NodeID, majority int, call Call) (w Way, ok bool)
 	w.Legs[LegHandedOut] = at.next(trace.HandedOut, leader, 0)
 	fork := at.now
 
-	w.Legs[LegBegun] = at.next(trace.Begun, leader, 0)
+	w.Legs[LegWriteStarted] = at.next(trace.Begun, leader, 0)
 	w.Legs[LegWritten] = at.next(trace.Written, leader, 0)
 	w.Legs[LegSynced] = at.next(trace.Synced, leader, 0)
 	w.Legs[LegMatched] = at.next(trace.Matched, leader, 0)
@@ -168,7 +168,7 @@ func (s spans) way(leader raft.NodeID, majority int, call Call) (w Way, ok bool)
 	w.Legs[LegSent] = at.next(trace.Sent, leader, f)
 	w.Legs[LegReceived] = at.next(trace.Received, f, leader)
 	w.Legs[LegFollowerHandedOut] = at.next(trace.HandedOut, f, 0)
-	w.Legs[LegFollowerBegun] = at.next(trace.Begun, f, 0)
+	w.Legs[LegFollowerWriteStarted] = at.next(trace.Begun, f, 0)
 	w.Legs[LegFollowerWritten] = at.next(trace.Written, f, 0)
 	w.Legs[LegFollowerSynced] = at.next(trace.Synced, f, 0)
 	w.Legs[LegAcknowledged] = at.next(trace.Acknowledged, f, leader)

@@ -47,7 +47,7 @@ import (
 type Budget struct {
 	budget.Budget
 	Meter       grpcmem.Meter
-	Clients     *Tracker // learns of each refusal
+	Clients     *Tracker // learns of each rejection
 	limits      atomic.Pointer[limits]
 	CapacityMax atomic.Int64 // if not zero, caps the capacity; for tests
 	Shedding    atomic.Int32 // a value of type shedding
@@ -150,19 +150,19 @@ func (b *Budget) isShort() bool {
 	return b.isOvercommitted() || b.Shedding.Load() != 0 || b.HasWaitingWrite()
 }
 
-// CountRefusal records that a call was refused because a resource is short. client is the call's, and may be nil.
-func (b *Budget) CountRefusal(kind rejection, resource fair.Resource, client *fair.Ledger) {
+// CountRejection records that a call was rejected because a resource is short. client is the call's, and may be nil.
+func (b *Budget) CountRejection(kind rejection, resource fair.Resource, client *fair.Ledger) {
 	b.Rejected[kind].Add(1)
-	b.Clients.NoteRefusal(resource, client)
+	b.Clients.NoteRejection(resource, client)
 }
 
-// CountShortOfMemory is CountRefusal for the error of a charge, at this member or at its proxy.
+// CountShortOfMemory is CountRejection for the error of a charge, at this member or at its proxy.
 func (b *Budget) CountShortOfMemory(kind rejection, err error) {
 	if short, ok := errors.AsType[*budget.Error](err); ok {
-		b.CountRefusal(kind, short.Lacks(), short.Client)
+		b.CountRejection(kind, short.Lacks(), short.Client)
 		return
 	}
-	b.CountRefusal(kind, fair.Memory, nil)
+	b.CountRejection(kind, fair.Memory, nil)
 }
 
 // ClientError turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
@@ -179,7 +179,7 @@ func (b *Budget) ClientErrorAs(kind rejection, err error) error {
 	if !ok {
 		return err
 	}
-	b.CountRefusal(kind, short.Lacks(), short.Client)
+	b.CountRejection(kind, short.Lacks(), short.Client)
 	advice := "try again later"
 	switch {
 	case short.Temporary() && short.IsBacklog:

@@ -19,8 +19,8 @@ type shortage struct {
 	held, total int64   // by holder, and by all clients
 }
 
-// NoteRefusal records that a call was refused because a resource is short. client is the call's, and may be nil.
-func (s *Tracker) NoteRefusal(resource fair.Resource, client *fair.Ledger) {
+// NoteRejection records that a call was rejected because a resource is short. client is the call's, and may be nil.
+func (s *Tracker) NoteRejection(resource fair.Resource, client *fair.Ledger) {
 	if client != nil {
 		client.Refusals.Add(1)
 	}

@@ -42,7 +42,7 @@ func (b *Budget) AdmitLease(client *Client, id int64) error {
 		b.holders.add(id, &client.Ledger)
 		return nil
 	}
-	b.CountRefusal(RejectedWrite, fair.Leases, &client.Ledger)
+	b.CountRejection(RejectedWrite, fair.Leases, &client.Ledger)
 	holder := fmt.Sprintf("this member has granted %d of them to this client, %s", own/LeaseBytes, client.Name)
 	if own < used/2 {
 		holder += `; "balsa doctor" names the client with the most`

@@ -87,7 +87,7 @@ func (s *Reserver) ReserveList(ctx context.Context, charged int64, list grpcmem.
 }
 
 func (s *Reserver) rejectUnsendable(ctx context.Context) error {
-	s.Budget.CountRefusal(RejectedResponse, fair.MemoryOfOneCall, budget.Of(ctx).Client())
+	s.Budget.CountRejection(RejectedResponse, fair.MemoryOfOneCall, budget.Of(ctx).Client())
 	return errUnsendable
 }
 

@@ -62,7 +62,7 @@ func (b *Budget) AdmitUsers(client *fair.Ledger, bytes int64) error {
 	if used+bytes <= limit {
 		return nil
 	}
-	b.CountRefusal(RejectedWrite, fair.Users, client)
+	b.CountRejection(RejectedWrite, fair.Users, client)
 	return etcdapi.MemoryLimitError(": %s take %s, and this change would exceed the %s for them: %s, or raise --memory",
 		b.users.what, budget.Text(used), budget.Text(limit), b.users.remedy)
 }

@@ -82,10 +82,10 @@ func (b *Budget) Admit(name string, client *fair.Ledger) error {
 // shed counts a rejection. It returns err, unless a share is the cause.
 func (b *Budget) shed(kind rejection, client *fair.Ledger, cause *share, err error) error {
 	if cause == nil {
-		b.CountRefusal(kind, fair.MemoryOfProcess, client)
+		b.CountRejection(kind, fair.MemoryOfProcess, client)
 		return err
 	}
-	b.CountRefusal(kind, cause.resource, client)
+	b.CountRejection(kind, cause.resource, client)
 	return status.Errorf(codes.ResourceExhausted, "balsa: this member's memory is nearly full, and %s take %s of it: "+
 		"%s, or raise --memory", cause.what, budget.Text(cause.used()), cause.remedy)
 }

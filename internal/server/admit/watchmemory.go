@@ -114,7 +114,7 @@ func (m ClientWatchMemory) AddWatcher(bytes int64) error {
 	if m.Watchers.Take(fair.Request{Holding: &m.client.Watchers, Bytes: bytes, Capacity: capacity}) {
 		return nil
 	}
-	m.Budget.CountRefusal(RejectedRequest, fair.Watchers, m.client)
+	m.Budget.CountRejection(RejectedRequest, fair.Watchers, m.client)
 	return etcdapi.MemoryLimitError(": watchers take %s, and this one would "+
 		"exceed the %s for them: cancel watchers, use shorter keys, or raise --memory",
 		budget.Text(m.Watchers.Held()), budget.Text(capacity))
@@ -123,9 +123,9 @@ func (m ClientWatchMemory) AddWatcher(bytes int64) error {
 // RemoveWatcher undoes AddWatcher.
 func (m ClientWatchMemory) RemoveWatcher(bytes int64) { m.Watchers.Give(&m.client.Watchers, bytes) }
 
-// CountRefusal records that a watch has ended for lack of memory.
-func (m ClientWatchMemory) CountRefusal() {
-	m.Budget.CountRefusal(RejectedResponse, fair.Memory, m.client)
+// CountRejection records that a watch has ended for lack of memory.
+func (m ClientWatchMemory) CountRejection() {
+	m.Budget.CountRejection(RejectedResponse, fair.Memory, m.client)
 }
 
 const (
@@ -176,7 +176,7 @@ func (s *Stall) pause() (time.Duration, error) {
 	}
 	waited := now.Sub(s.started)
 	if now.Sub(s.progressed) > stallMax || waited > stallTotalMax {
-		s.CountRefusal()
+		s.CountRejection()
 		return 0, errWatchStalled
 	}
 	return budget.Retry + rand.N(1+min(waited/2, stallPauseMax)), nil

@@ -20,8 +20,8 @@ type Config struct {
 	Bytes int64
 	// Member is the member ID, which is in every line.
 	Member string
-	// Room is the optional free space check. It returns an error if that many bytes must not be written now.
-	Room func(bytes int64) error
+	// CheckSpace is the optional free space check. It returns an error if that many bytes must not be written now.
+	CheckSpace func(bytes int64) error
 	// Logger logs failed writes.
 	Logger *slog.Logger
 }
@@ -64,7 +64,7 @@ type Log struct {
 
 // Open opens the log. An error says why it cannot be written.
 func Open(config Config) (*Log, error) {
-	f, err := openFiles(config.File, config.Bytes, config.Room)
+	f, err := openFiles(config.File, config.Bytes, config.CheckSpace)
 	if err != nil {
 		return nil, err
 	}

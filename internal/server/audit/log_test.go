@@ -32,7 +32,7 @@ func open(t *testing.T, change func(*Config)) *testLog {
 		}
 		return nil
 	}
-	c := Config{File: l.path, Bytes: BytesMin, Member: "m", Room: checkSpace,
+	c := Config{File: l.path, Bytes: BytesMin, Member: "m", CheckSpace: checkSpace,
 		Logger: slog.New(slog.NewTextHandler(&l.serverLog, nil))}
 	if change != nil {
 		change(&c)

@@ -267,7 +267,7 @@ func TestClientResponses(t *testing.T) { simulate(t, testClientResponses) }
 
 func testClientResponses(t *testing.T) {
 	const size = 1 << 20
-	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = 4 * size })
+	s := start(t, func(c *Config) { c.MaxClientResponseBytes = 4 * size })
 	kv := pb.NewKVClient(s.conn)
 	for i := range 8 {
 		put := &pb.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, size)}
@@ -337,7 +337,7 @@ func TestSmallReadsBesideALargeResponse(t *testing.T) {
 
 func testSmallReadsBesideALargeResponse(t *testing.T) {
 	const size = 1 << 20
-	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
+	s := start(t, func(c *Config) { c.MaxClientResponseBytes = size })
 	kv := pb.NewKVClient(s.conn)
 	for i := range 8 {
 		put := &pb.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, size)}
@@ -381,7 +381,7 @@ func TestClientResponsesOverHTTP(t *testing.T) { simulate(t, testClientResponses
 
 func testClientResponsesOverHTTP(t *testing.T) {
 	const size = 1 << 20
-	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
+	s := start(t, func(c *Config) { c.MaxClientResponseBytes = size })
 	c, root, _ := s.withUsers(t)
 	for i := range 16 {
 		c.mustCall("Put", fmt.Sprintf(`key:"%d" value:"%s"`, i, strings.Repeat("v", size)), "token", root)

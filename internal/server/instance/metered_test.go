@@ -189,7 +189,7 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				s := start(t, func(c *Config) { c.MaxClientAnswerBytes = -1 })
+				s := start(t, func(c *Config) { c.MaxClientResponseBytes = -1 })
 				client := pb.NewKVClient(s.conn)
 				if _, err := client.Put(t.Context(), large); err != nil {
 					t.Fatal(err)

@@ -24,7 +24,7 @@ var clientLimits = group{"Per-client limits", []Setting{
 		"maximum unread response bytes per client; 0: only the memory limit",
 		kindBytes, nil, func(c *Server, v string) error {
 			n, err := count(v, math.MaxInt64)
-			c.MaxClientAnswerBytes = int64(n)
+			c.MaxClientResponseBytes = int64(n)
 			return err
 		}).onOverride(harmless),
 }}

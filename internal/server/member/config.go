@@ -44,6 +44,6 @@ func (c *Config) clientLimits() admit.ClientLimits {
 		admit.Streams:       int64(c.MaxClientStreams),
 		admit.Watches:       int64(c.MaxClientWatches),
 		admit.RequestRate:   int64(c.MaxClientRequestRate),
-		admit.ResponseBytes: c.MaxClientAnswerBytes,
+		admit.ResponseBytes: c.MaxClientResponseBytes,
 	}
 }

@@ -31,7 +31,7 @@ func isRestoredByEtcd(fsys vfs.FS, dir string) (bool, error) {
 // etcdFiles are etcd's --data-dir and --wal-dir.
 type etcdFiles struct{ dir, walDir string }
 
-// isFenced reports whether a migration has begun, and keeps etcd from starting.
+// isFenced reports whether a migration has started, and keeps etcd from starting.
 func (l etcdFiles) isFenced() bool {
 	_, err := os.Lstat(filepath.Join(etcddata.WALDir(l.dir, l.walDir), etcddata.FenceName))
 	return err == nil

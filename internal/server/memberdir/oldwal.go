@@ -45,8 +45,8 @@ func (d Dirs) hasOldWAL(dir string) (bool, error) {
 	if owner, err := d.otherOwner(dir, d.WAL); owner != "" || err != nil {
 		return false, err
 	}
-	if hasBegun, err := datadir.Exists(d.FS, fspath.Join(d.WAL, datadir.PartialName)); hasBegun || err != nil {
-		return hasBegun, err
+	if hasStarted, err := datadir.Exists(d.FS, fspath.Join(d.WAL, datadir.PartialName)); hasStarted || err != nil {
+		return hasStarted, err
 	}
 	// If dir is a copy from before the first start, the WAL is its own, and has acknowledged writes.
 	return d.hasForeignWAL(dir)

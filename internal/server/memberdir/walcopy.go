@@ -14,7 +14,7 @@ import (
 
 // completeWALCopy reports whether --wal-dir has an exact copy of each segment of the member directory dir.
 //
-// It first completes a copy that an operator has begun. etcd's recipe, "mv member/wal/*.wal NEW/", moves only the
+// It first completes a copy that an operator has started. etcd's recipe, "mv member/wal/*.wal NEW/", moves only the
 // placeholder, and its next step would delete the log. The originals stay until all copies are durable.
 func (d Dirs) completeWALCopy(dir string) (isComplete bool, _ error) {
 	own := fspath.Join(dir, datadir.WALDir)

@@ -153,7 +153,7 @@ func (k *keepAlive) isReceiving() bool { return k.isOpen && !k.undecided.isFull(
 func (k *keepAlive) startBatch(first int64) error {
 	b := &keepAliveBatch{ids: []int64{first}, done: make(chan struct{})}
 	mayStart := len(k.inFlight) == 0
-	if !mayStart && budget.Of(k.ctx).HasRoom(batchBytes) {
+	if !mayStart && budget.Of(k.ctx).FitsMainPool(batchBytes) {
 		mayStart = k.charge(b, batchBytes)
 	}
 	if !mayStart {

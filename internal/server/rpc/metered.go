@@ -57,7 +57,7 @@ func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 			err := call.Memory.Receive(stream, request.(proto.Message))
 			isLate := call.Memory.HasMissedTurn()
 			if isLate { // or nothing would tell the operator why writes time out
-				s.budget.CountRefusal(admit.RejectedWrite, fair.Proposals, budget.Of(call).Client())
+				s.budget.CountRejection(admit.RejectedWrite, fair.Proposals, budget.Of(call).Client())
 			}
 			isStopped := err == rpctypes.ErrGRPCTimeout // see budget.Budget.RejectBacklog
 			if etcdapi.IsShortOfMemory(err) || isLate || isStopped {

@@ -78,7 +78,7 @@ type Settings struct {
 
 	// A negative value disables one of these limits, and likewise ScrubInterval, KeepAliveInterval and the quota.
 	MaxClientConnections, MaxClientStreams, MaxClientWatches, MaxClientRequestRate int
-	MaxClientAnswerBytes                                                           int64
+	MaxClientResponseBytes                                                         int64
 
 	CompactionPeriod                               time.Duration
 	CompactionRevisions                            int64

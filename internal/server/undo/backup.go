@@ -80,7 +80,7 @@ func (u *Undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store
 // checkOrigin does not take for proof.
 func originOf(path string, info backup.Info) lineage.Record {
 	switch info.Kind {
-	case backup.BalsaFolder:
+	case backup.BalsaDir:
 		dir, _ := node.InspectDataDir(node.Config{Dir: path})
 		var incarnations []uint64
 		for _, m := range dir.Members {

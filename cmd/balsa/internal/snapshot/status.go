@@ -117,8 +117,8 @@ func printSnapshot(p *client.Printer, path string, st Status, info backup.Info) 
 // describeSnapshot describes a snapshot or a data directory in the format "text".
 func describeSnapshot(path string, info backup.Info) string {
 	kind := map[backup.Kind]string{
-		backup.EtcdFile: "a snapshot in etcd's format", backup.EtcdFolder: "an etcd data directory",
-		backup.BalsaFolder: "a Balsa data directory",
+		backup.EtcdFile: "a snapshot in etcd's format", backup.EtcdDir: "an etcd data directory",
+		backup.BalsaDir: "a Balsa data directory",
 	}[info.Kind]
 	content := offlinecli.DescribeContent(info.Keys, info.Leases, info.Revision)
 	text := fmt.Sprintf("%s is %s, with %s.\nIts history goes back to revision %d. HashKV is %d.",

@@ -183,11 +183,11 @@ func (w *Waiter) ObservePeerError(err error) {
 // Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. To a query it
 // responds that this server waits.
 func (w *Waiter) Reject(conn net.Conn) {
-	w.Greet(conn, func() lineage.Description { return lineage.Description{Phase: lineage.PhaseWaiting} })
+	w.RejectWith(conn, func() lineage.Description { return lineage.Description{Phase: lineage.PhaseWaiting} })
 }
 
-// Greet is Reject for a server that has more to say about itself. It returns a query that has had no response yet.
-func (w *Waiter) Greet(conn net.Conn, describe func() lineage.Description) (query string) {
+// RejectWith is Reject for a server that has more to say about itself. It returns a query that has had no response yet.
+func (w *Waiter) RejectWith(conn net.Conn, describe func() lineage.Description) (query string) {
 	h, err := wire.ReadHello(conn)
 	if err != nil {
 		return ""

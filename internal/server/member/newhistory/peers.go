@@ -73,14 +73,14 @@ func (s *Starter) exchange(ctx context.Context, id balsa.NodeID) (theirs report,
 
 // announce tells the members that have kept running of this member's evidence, until there is a leader.
 func (s *Starter) announce(ctx context.Context) {
-	var told sync.WaitGroup
-	defer told.Wait()
+	var notifying sync.WaitGroup
+	defer notifying.Wait()
 	st := s.Node.Status()
 	for _, m := range st.Members {
 		if m.ID == st.ID {
 			continue
 		}
-		told.Go(func() {
+		notifying.Go(func() {
 			for s.evidence() != (Evidence{}) && s.Node.Status().Leader == 0 && s.pause(ctx) {
 				s.exchange(ctx, m.ID)
 			}

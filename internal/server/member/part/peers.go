@@ -35,8 +35,8 @@ type PeerTransport struct {
 
 	mu         sync.Mutex
 	Conns      map[balsa.NodeID]*PeerConn                // of members that were called, until they are removed
-	leaseConns map[balsa.NodeID]*PeerConn                // likewise, for LeaseConn
-	proxyConns [windowClasses]map[balsa.NodeID]*PeerConn // likewise, for ProxyConn
+	leaseConns map[balsa.NodeID]*PeerConn                // those of LeaseConn
+	proxyConns [windowClasses]map[balsa.NodeID]*PeerConn // those of ProxyConn, by the size of their window
 	closed     bool
 }
 

@@ -70,7 +70,7 @@ func (s *Proposer) proposeInTurn(
 	cost := costOf(account, &c, int64(size))
 	admitted, err := s.window.enter(ctx, account, int64(size), cost.bytes)
 	if err == errQueueFull {
-		s.Budget.CountRefusal(admit.RejectedWrite, fair.Proposals, account.Client())
+		s.Budget.CountRejection(admit.RejectedWrite, fair.Proposals, account.Client())
 		return result, balsa.ErrOverloaded
 	}
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *Proposer) proposeInTurn(
 	defer cancel()
 	result, err = s.proposeWhenAccepted(waiting, c, tag)
 	if errors.Is(err, balsa.ErrOverloaded) {
-		s.Budget.CountRefusal(admit.RejectedWrite, fair.Proposals, account.Client())
+		s.Budget.CountRejection(admit.RejectedWrite, fair.Proposals, account.Client())
 	}
 	if err != nil {
 		s.window.abandon(admitted)

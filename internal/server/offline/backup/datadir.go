@@ -41,7 +41,7 @@ func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 	case err != nil:
 		return nil, Info{}, err
 	}
-	info := Info{Kind: BalsaFolder, Entries: int(dir.LastIndex - dir.SnapshotIndex), Bytes: dirBytes(path)}
+	info := Info{Kind: BalsaDir, Entries: int(dir.LastIndex - dir.SnapshotIndex), Bytes: dirBytes(path)}
 	return o.finishRead(store, info, nil)
 }
 

@@ -14,7 +14,7 @@ func readEtcdDir(path string, o Options) (*kv.Store, Info, error) {
 		return nil, Info{}, err
 	}
 	defer dir.Close()
-	info := Info{Kind: EtcdFolder, Version: dir.Version, Bytes: dir.Bytes}
+	info := Info{Kind: EtcdDir, Version: dir.Version, Bytes: dir.Bytes}
 	store, err := loadEtcd(context.Background(), dir.DB, o)
 	if err != nil {
 		return nil, Info{}, err

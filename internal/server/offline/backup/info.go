@@ -12,9 +12,9 @@ type Kind string
 
 // The kinds of sources.
 const (
-	EtcdFile    Kind = "etcd file"    // a snapshot saved by etcdctl or balsa, or an etcd db file
-	EtcdFolder  Kind = "etcd folder"  // an etcd data directory
-	BalsaFolder Kind = "balsa folder" // a Balsa data directory
+	EtcdFile Kind = "etcd file"    // a snapshot saved by etcdctl or balsa, or an etcd db file
+	EtcdDir  Kind = "etcd folder"  // an etcd data directory
+	BalsaDir Kind = "balsa folder" // a Balsa data directory
 )
 
 // Info describes the contents of a source.

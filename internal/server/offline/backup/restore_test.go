@@ -130,7 +130,7 @@ func TestReleasedDataDirRead(t *testing.T) {
 			if got := history(t, s); got != "revision "+want {
 				t.Errorf("%s, %s has\n%s\nwant\nrevision %s", release.Name, name, got, want)
 			}
-			if info.Kind != backup.BalsaFolder || info.Entries == 0 || info.Bytes == 0 {
+			if info.Kind != backup.BalsaDir || info.Entries == 0 || info.Bytes == 0 {
 				t.Errorf("%+v", info)
 			}
 			if after := files(t, dir); after != before {

@@ -27,7 +27,7 @@ func IsUnwritten(dataDir string) bool {
 	if info.Revision > 1 || info.Leases > 0 || len(users.Users())+len(users.Roles()) > 0 {
 		return false
 	}
-	if info.Kind == EtcdFolder {
+	if info.Kind == EtcdDir {
 		return lacksV2Keys(dataDir)
 	}
 	return info.Entries > 0 // a member that has run has entries, unless its log is elsewhere

@@ -210,7 +210,7 @@ func (l *localFeed) report(r watch.Response) error {
 	case r.Compacted == 0:
 		l.feed.progressed(r.ID, r.Revision)
 	case r.Compacted > compacted:
-		l.stall.CountRefusal()
+		l.stall.CountRejection()
 		l.feed.failed(r.ID, revisionTooLarge, r.Compacted, false)
 	default:
 		l.feed.failed(r.ID, "", r.Compacted, false)

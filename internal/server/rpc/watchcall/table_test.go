@@ -42,7 +42,7 @@ func withTable(t *testing.T, test func(f *fixture)) {
 			Metrics:  metrics.New(false), Health: &health.Signal{},
 		}}
 		config.MaxClientConnections, config.MaxClientStreams, config.MaxClientWatches = -1, -1, -1
-		config.MaxClientRequestRate, config.MaxClientAnswerBytes = -1, -1
+		config.MaxClientRequestRate, config.MaxClientResponseBytes = -1, -1
 		f := &fixture{t: t}
 		c := &call{Service: NewService(member.New(config, raftNode, memdisk.NewStore(), nil, nil)), stream: f}
 		c.ctx, c.cancel = context.WithCancelCause(t.Context())

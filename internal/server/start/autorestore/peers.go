@@ -90,7 +90,7 @@ func findBlocker(peers []peer, blocks func(peer) bool) *peer {
 }
 
 func (r *restorer) serve(conn net.Conn) {
-	r.waiter.Greet(conn, func() lineage.Description {
+	r.waiter.RejectWith(conn, func() lineage.Description {
 		return lineage.Description{
 			Phase: lineage.PhaseRestoring, Member: r.self.ID, Cluster: r.prepared.Load(),
 			Archive: lineage.ArchiveState(r.archiveState.Load()),

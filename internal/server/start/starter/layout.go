@@ -106,7 +106,7 @@ func (s *starter) move(ctx context.Context, step startup.Step) error {
 		}
 		return err
 	}
-	if hasBegun := datadir.IsPresent(step.Locked, fspath.Join(step.Locked.Dir, datadir.MoveName)); !hasBegun {
+	if hasStarted := datadir.IsPresent(step.Locked, fspath.Join(step.Locked.Dir, datadir.MoveName)); !hasStarted {
 		if err := s.checkBeforeMove(step); err != nil {
 			return err
 		}

@@ -146,7 +146,7 @@ func (s *starter) callersWith(is func(survey.Caller) bool) (addresses []string) 
 
 // servePeer serves the peer port of a waiting member.
 func (s *starter) servePeer(conn net.Conn) {
-	query := s.waiter.Greet(conn, s.description)
+	query := s.waiter.RejectWith(conn, s.description)
 	if v := s.reverted.Load(); v != nil && peerquery.IsLogReport(query) {
 		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
 	}

@@ -40,7 +40,7 @@ type Service struct {
 	err        error         // valid once done is closed
 }
 
-// Start returns once the member runs, or has begun to migrate, restore or wait. ctx bounds only this call.
+// Start returns once the member runs, or has started to migrate, restore or wait. ctx bounds only this call.
 func Start(ctx context.Context, o Options) (*Service, error) {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Service{member: newTracker(o), stop: stop, failed: make(chan error, 1), done: make(chan struct{})}
