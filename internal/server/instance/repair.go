@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,21 +41,29 @@ func (r *storeRepair) foundSinceOpen() bool {
 	}
 }
 
+// corruption returns how often the store was found to be corrupt, and why it is now, or nil.
+func (r *storeRepair) corruption() (count uint64, _ error) {
+	count, err := r.disk.Corruption()
+	if err == nil {
+		return count, nil
+	}
+	return count, errors.New(strings.TrimPrefix(err.Error(), "disk: "))
+}
+
 // Status adds the corruption of the store to that of the node's own files.
 func (n storedNode) Status() node.Status {
 	st := n.Node.Status()
-	count, err := n.repair.disk.Corruption()
-	if st.Corruptions += count; err != nil {
-		st.Repair = errors.New(strings.TrimPrefix(err.Error(), "disk: "))
-	}
+	count, err := n.repair.corruption()
+	st.Corruptions, st.Repair = st.Corruptions+count, cmp.Or(err, st.Repair)
 	return st
 }
 
 // PublicStatus is Status for package embed.
 func (s *Server) PublicStatus() balsa.Status {
-	public, own := s.run.public.Status(), s.Status()
-	public.Repair, public.Corruptions = node.ErrorText(own.Repair), own.Corruptions
-	return public
+	st := s.run.public.Status()
+	count, err := s.run.repair.corruption()
+	st.Corruptions, st.Repair = st.Corruptions+count, cmp.Or(node.ErrorText(err), st.Repair)
+	return st
 }
 
 // Err wraps balsa.ErrCorrupt if the node was closed for a repair.
