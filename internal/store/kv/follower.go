@@ -65,14 +65,16 @@ func (f *follower) NextLazily(previous Previous, visit func(e *Event, unread int
 	revision int64, values PinnedValues, err error) {
 	revision, err = f.advance(func(v *view, q eventQuery) {
 		q.isLazy = true
+		var pinned PinnedValues // if the visitor captured values, even a call without changes would allocate
 		v.backend.events(v, q, previous, func(e *Event, unread int) bool {
-			if unread > 0 && values == nil {
+			if unread > 0 && pinned == nil {
 				//mutant:replace f.at v.current kv-unread-values-pinned-too-late
-				values = pinValues(v, f.at)
+				pinned = pinValues(v, f.at)
 			}
 			visit(e, unread)
 			return true
 		})
+		values = pinned
 	})
 	return revision, values, err
 }

@@ -126,7 +126,7 @@ func (r *scanReader) Changes(from, to int64, value bool, visit func([]byte, *Sto
 }
 
 // scanTest applies the same commands to a store on a scanDisk and to a reference on a memDisk, which is
-// read by seeks. TestAgainstModel checks such a store.
+// read in one window. TestAgainstModel checks such a store.
 type scanTest struct {
 	*testing.T
 	*rand.Rand

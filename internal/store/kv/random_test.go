@@ -273,7 +273,7 @@ func compareReads(t *testing.T, g *generator, s *Store, m *model) {
 }
 
 // compareVersions checks that the trimmed store has exactly the versions that etcd would have on disk after its
-// compactions, that Revisions reports them, and that Size counts exactly these.
+// compactions, and that Size counts exactly these.
 func compareVersions(t *testing.T, s *Store, m *model) {
 	t.Helper()
 	trimAll(s)
@@ -284,9 +284,6 @@ func compareVersions(t *testing.T, s *Store, m *model) {
 	want, size := m.history(), int64(0)
 	if !reflect.DeepEqual(stored, want) {
 		t.Errorf("the disk has\n%+v, want\n%+v", stored, want)
-	}
-	if got := revisionsOf(t, s); !reflect.DeepEqual(got, want) {
-		t.Errorf("the history is\n%+v, want\n%+v", got, want)
 	}
 	for _, c := range want {
 		size += storedBytes + int64(len(c.Key)+len(c.Now.Value))

@@ -58,6 +58,9 @@ func (r bulkReader) Find(key string, revision int64, value bool) (Stored, bool, 
 	return r.DiskReader.Find(key, revision, value)
 }
 
+// SortBytes makes a history fit one window, which is much faster to read than by seeks.
+func (bulkReader) SortBytes() int { return 16 << 20 }
+
 func openBulk(t *testing.T, d *bulkMemDisk, cacheBytes int64) *Store {
 	t.Helper()
 	s, err := Open(d, cacheBytes)

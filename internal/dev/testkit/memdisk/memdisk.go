@@ -18,27 +18,28 @@ import (
 type Disk struct {
 	kv.Disk // nil: a model has no files, so it has no bulk load, checkpoints or repair
 
-	bulkBytes int
+	bulkBytes, sortBytes int // see Bulk and kv.DiskReader.SortBytes
 
-	mu      *sync.Mutex
+	mu      sync.Mutex
 	now     *state
 	durable *state // what survives a crash
 	name    **Disk // the one in use
 }
 
-// New returns an empty disk, to which a store writes after each Apply.
+// New returns an empty disk, to which a store writes after each Apply. Its sort buffer is so small that all but the
+// shortest histories are read by seeks.
 func New() *Disk { return newDisk(emptyState()) }
 
 func newDisk(s *state) *Disk {
-	d := &Disk{mu: &sync.Mutex{}, now: s, durable: s, name: new(*Disk)}
+	d := &Disk{sortBytes: 1, now: s, durable: s, name: new(*Disk)}
 	*d.name = d
 	return d
 }
 
-// NewStore returns an empty store on a new disk. Like a server's, it writes in bulk.
+// NewStore returns an empty store on a new disk. Like a server's, it writes in bulk, and sorts its history.
 func NewStore() *kv.Store {
 	d := New()
-	d.bulkBytes = 64 << 10
+	d.bulkBytes, d.sortBytes = 64<<10, 16<<20
 	s, err := kv.Open(d, 16<<20)
 	if err != nil {
 		panic(err) // an empty disk has nothing that could be invalid
@@ -167,7 +168,9 @@ func (d *Disk) Trimmed() int64 { return d.current().trimmed }
 
 // Successor implements kv.Disk.
 func (d *Disk) Successor() (kv.Disk, error) {
-	return &Disk{bulkBytes: d.bulkBytes, mu: d.mu, now: emptyState(), durable: emptyState(), name: d.name}, nil
+	next := New()
+	next.bulkBytes, next.sortBytes, next.name = d.bulkBytes, d.sortBytes, d.name
+	return next, nil
 }
 
 // Succeed implements kv.Disk.

@@ -14,13 +14,14 @@ import (
 func (d *Disk) Read() (kv.DiskReader, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &reader{state: d.now}, nil
+	return &reader{state: d.now, sortBytes: d.sortBytes}, nil
 }
 
 // reader implements kv.DiskReader.
 type reader struct {
 	*state
-	locate func() // sets the value of the version that Walk is visiting
+	sortBytes int
+	locate    func() // sets the value of the version that Walk is visiting
 }
 
 func (r *reader) Close() error { return nil }
@@ -92,8 +93,7 @@ func (*reader) Fetch(keyorder.Handle, int) ([]byte, error) { panic("Locate retur
 
 func (*reader) NewFetcher() kv.ValueFetcher { panic("Locate returns no handles") }
 
-// SortBytes is so small that all but the shortest histories are read by seeks. The tests on Pebble cover the windows.
-func (*reader) SortBytes() int { return 1 }
+func (r *reader) SortBytes() int { return r.sortBytes }
 
 func (r *reader) Events(key, end string, from, to, compacted int64, previous func(string) bool,
 	visit func(string, *kv.Stored, *kv.Stored) bool) error {
