@@ -25,7 +25,7 @@ func TestRestoreInPlace(t *testing.T) {
 			key := fmt.Sprintf("%03d", i*7%600)
 			want[key] = strings.Repeat(key, 20_000)
 			c := kv.Command{Put: &kv.PutRequest{Key: []byte(key), Value: []byte(want[key])}}
-			yield(balsa.NewEntry[kv.Command, kv.Response](1, 1, c, nil))
+			yield(balsa.NewEntry[kv.Command, kv.Response](0, 0, c, nil))
 		}
 	}))
 	file := filepath.Join(t.TempDir(), "db")

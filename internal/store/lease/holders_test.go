@@ -102,9 +102,12 @@ func (hs *holders) commit(c kv.Command) kv.Response {
 }
 
 func apply(s *kv.Store, index int, c kv.Command) (response kv.Response) {
-	s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		yield(balsa.NewEntry(balsa.Index(index), 1, c, func(r kv.Response) { response = r }))
 	})
+	if err != nil {
+		panic(err)
+	}
 	return response
 }
 

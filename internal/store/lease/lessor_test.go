@@ -39,7 +39,7 @@ func newHarness(t testing.TB, ttl int64, leases int) *harness {
 }
 
 func (a *harness) do(c kv.Command) {
-	if r := apply(a.store, 1, c); r.Err != nil {
+	if r := apply(a.store, 0, c); r.Err != nil {
 		a.t.Fatal(r.Err)
 	}
 }
@@ -70,7 +70,7 @@ func (a *harness) commit() {
 	for len(a.inFlight) > 0 {
 		p := a.inFlight[0]
 		a.inFlight = a.inFlight[1:]
-		if apply(a.store, 1, p.Command).Err == nil && p.Command.LeaseRevoke != nil {
+		if apply(a.store, 0, p.Command).Err == nil && p.Command.LeaseRevoke != nil {
 			a.expired++
 		}
 		a.Ended(a.clock, p)
@@ -208,7 +208,7 @@ func TestDeposedPrimary(t *testing.T) {
 	if err := next.renew(1); err != nil {
 		t.Fatal(err)
 	}
-	if r := apply(a.store, 1, late); r.Err != kv.ErrNotKeeper {
+	if r := apply(a.store, 0, late); r.Err != kv.ErrNotKeeper {
 		t.Errorf("a lease that was renewed is revoked: %v", r.Err)
 	}
 	if a.elapse(100 * time.Millisecond); a.Leases() > 0 {

@@ -99,8 +99,10 @@ func (r *reader) Events(key, end string, from, to, compacted int64, previous fun
 	visit func(string, *kv.Stored, *kv.Stored) bool) error {
 	return r.Changes(from, to, true, func(k []byte, now *kv.Stored) bool {
 		changed, before := string(k), kv.Stored{}
-		isInRange := changed >= key && (end == "" || changed < end)
-		if isInRange && now.Version.Version != 1 && now.ModRevision != compacted {
+		if changed < key || end != "" && changed >= end {
+			return true
+		}
+		if now.Version.Version != 1 && now.ModRevision != compacted {
 			before, _, _ = r.Find(changed, now.ModRevision-1, previous(changed))
 		}
 		return visit(changed, now, &before)

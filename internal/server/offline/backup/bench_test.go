@@ -19,7 +19,7 @@ func BenchmarkMillion(b *testing.B) {
 	s := memdisk.NewStore()
 	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		for i := range int64(leases) {
-			yield(balsa.NewEntry[kv.Command, kv.Response](1, 1,
+			yield(balsa.NewEntry[kv.Command, kv.Response](0, 0,
 				kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: i + 1, TTL: 600}}, nil))
 		}
 		value := make([]byte, 128)
@@ -29,7 +29,7 @@ func BenchmarkMillion(b *testing.B) {
 				lease = i + 1
 			}
 			put := &kv.PutRequest{Key: fmt.Appendf(nil, "/registry/pods/%08d", i*7919%keys), Value: value, Lease: lease}
-			yield(balsa.NewEntry[kv.Command, kv.Response](1, 1, kv.Command{Put: put}, nil))
+			yield(balsa.NewEntry[kv.Command, kv.Response](0, 0, kv.Command{Put: put}, nil))
 		}
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ func apply(t testing.TB, s *kv.Store, commands ...kv.Command) {
 	t.Helper()
 	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		for _, c := range commands {
-			yield(balsa.NewEntry(1, 1, c, func(r kv.Response) {
+			yield(balsa.NewEntry(0, 0, c, func(r kv.Response) {
 				if r.Err != nil {
 					t.Fatalf("%+v: %v", c, r.Err)
 				}

@@ -49,7 +49,7 @@ func (r *replica) apply(to int) {
 func apply(s *kv.Store, commands []kv.Command) {
 	s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		for _, c := range commands {
-			yield(balsa.NewEntry(1, 1, c, func(kv.Response) {}))
+			yield(balsa.NewEntry(0, 0, c, func(kv.Response) {}))
 		}
 	})
 }
