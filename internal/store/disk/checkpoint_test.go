@@ -274,7 +274,7 @@ func TestRestoreCheckpointFails(t *testing.T) {
 		return receive(t, c, applied, from, checkpoint.Dir{FS: memfs.New(), Path: "in"})
 	}
 	st, err := restoreFrom(t, openSmall(t, memfs.New(), "d"), take(41))
-	if noError(t, st.Close()); err == nil || !strings.Contains(err.Error(), "at entry 40 instead of 41") {
+	if noError(t, st.Close()); err == nil || !strings.Contains(err.Error(), "40, but their sender announced 41") {
 		t.Errorf("files that lack a command: %v", err)
 	}
 	received := take(40)
