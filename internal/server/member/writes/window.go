@@ -42,19 +42,19 @@ const (
 	smallWriteBytes = 4 << 10
 )
 
-// window is safe for concurrent use.
+// window admits writes while their cost, in bytes, fits into its size. It is safe for concurrent use.
 type window struct {
 	budget         *budget.Budget
 	timeout        time.Duration // the request timeout
 	start          time.Time
-	queue          fair.Queue
+	queue          fair.Queue   // counts the cost of the writes in the window, and orders those that wait
 	completed      atomic.Int64 // the cost of all writes that have been applied
 	completedAt    atomic.Int64 // when the last one was, as the time since start
 	contendedUntil atomic.Int64 // in Unix nanoseconds
 
 	mu          sync.Mutex
-	bytes       int64
-	isContended bool
+	bytes       int64         // the size, which is the capacity of queue
+	isContended bool          // the size was chosen for the shorter target
 	unloaded    time.Duration // the latency of a write alone
 	unloadedAt  time.Time     // when that was last updated
 	// The period over which the rate is being measured.

@@ -12,8 +12,17 @@ import (
 
 // table has the watchers of a call as its client knows them, and sends all responses. It never waits for the disk.
 //
+// Events come from feeds. A healthy member has one, its own store. A degraded member adds a proxy, subscribes each
+// watcher there too, and sends whatever arrives first.
+//
 // A feed's subscription starts no later than its watcher's next revision, and has no gaps. So the client gets each
-// event once and in order if the table drops what is older than that revision, whichever feed is ahead.
+// event once and in order if the table drops what is older than that revision, whichever feed is ahead. For a
+// watcher whose next revision is 10:
+//
+//	a feed reports     the client gets   next
+//	store: 10          10                11
+//	proxy: 11 and 12   11 and 12         13
+//	store: 11 to 13    13                14
 type table struct {
 	call    *call
 	decided chan struct{} // gets a token when creating is cleared
