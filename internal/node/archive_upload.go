@@ -58,9 +58,8 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		Retention:    cmp.Or(a.Retention, DefaultRetention), PartBytes: 8 << 20, Rand: newRand().Uint64,
 		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite, AskLeader: n.askArchived,
 		ScrubInterval: cmp.Or(n.config.ScrubInterval, datadir.DefaultScrubInterval),
+		Restore:       n.runtime.Restore, Incarnation: n.runtime.Host.Identity().Incarnation,
 	}
-	facts, _ := datadir.ReadFacts(n.config.FS, n.config.Dir) // without them, the history may need a promotion
-	o.Restore, o.Incarnation = facts.Restore, n.runtime.Host.Identity().Incarnation
 	if group != 0 {
 		o.Logger = o.Logger.With("group", uint64(group))
 	}

@@ -29,7 +29,8 @@ type Process struct {
 	Ctx  context.Context // canceled by Stop
 	// Start sets these.
 	Transport *transport.Transport
-	Members   *host.Group // the group whose configuration lists the cluster's members and their addresses
+	Members   *host.Group    // the group whose configuration lists the cluster's members and their addresses
+	Restore   datadir.Origin // see datadir.Facts.Restore, which changes only while the member is stopped
 
 	config Config
 	stage  *stagefs.FS // the host's files; nothing changes on disk until Start or bindCluster commits it
@@ -40,8 +41,9 @@ type Process struct {
 	// bootstrapAddress is this member's address in Config.Members, if this start has stored the initial members.
 	bootstrapAddress string
 
-	// nonce, migration and isMigrated are for the member's description.
+	// These are for the member's description.
 	nonce      uint64
+	listHash   uint64
 	migration  lineage.Migration
 	isMigrated bool
 
@@ -73,7 +75,7 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 	}
 	files, notify := cancelfs.New(ctx, hostConfig.FS), hostConfig.Notify
 	p := &Process{config: config, stage: stagefs.New(files), bound: bound, nonce: rand.Uint64() | 1}
-	p.hasRun = datadir.HasRun(files, config.Dir)
+	p.hasRun, p.listHash = datadir.HasRun(files, config.Dir), config.List.Hash()
 	facts, _ := datadir.ReadFacts(files, config.Dir) // before the host replaces the epoch; Start reports an error
 	p.sessionIDs.init(facts.ThisStart.RandomSessionIDs)
 	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
@@ -136,10 +138,12 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 		return errprefix.Errorf("balsa: write to the data directory: %w", err)
 	}
 	if !p.IsWaiting() { // otherwise it has no identity yet, to which facts could belong
-		err := p.recordSessionSupport() // it also repairs the facts from their copy
-		if err == nil {
-			err = p.loadYouth(members)
-		}
+		// This also repairs the facts from their copy.
+		err := datadir.UpdateFacts(p.stage, p.config.Dir, func(f *datadir.Facts) {
+			p.setSessionSupport(f)
+			p.loadYouth(f, members)
+			p.Restore = f.Restore
+		})
 		if err == nil { // the member's identity must be durable before any peer learns of it
 			err = p.stage.Commit()
 		}

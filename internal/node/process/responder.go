@@ -19,7 +19,7 @@ func (p responder) Describe() lineage.Description {
 	if isHeld {
 		d.Phase = lineage.PhaseHeld
 	}
-	d.Process, d.MemberList = p.nonce, p.config.List.Hash()
+	d.Process, d.MemberList = p.nonce, p.listHash
 	d.Migration, d.IsMigrated = p.migration, p.isMigrated
 	d.RequiresKeys = p.keys != nil && p.keys.IsRequired()
 	d.RandomSessionIDs = p.AllowsRandomSessionIDs()

@@ -120,16 +120,14 @@ func (p *Process) checkSessionSupport(isCurrent bool) {
 		return
 	}
 	p.sessionIDs.areRandom.Store(now)
-	if err := p.recordSessionSupport(); err != nil {
+	if err := datadir.UpdateFacts(p.stage, p.config.Dir, p.setSessionSupport); err != nil {
 		p.config.Logger.Warn("failed to record whether all members support random session IDs; "+
 			"the next start asks them again", "error", err)
 	}
 }
 
-func (p *Process) recordSessionSupport() error {
-	return datadir.UpdateFacts(p.stage, p.config.Dir, func(f *datadir.Facts) {
-		f.ThisStart.RandomSessionIDs = p.AllowsRandomSessionIDs()
-	})
+func (p *Process) setSessionSupport(f *datadir.Facts) {
+	f.ThisStart.RandomSessionIDs = p.AllowsRandomSessionIDs()
 }
 
 // sessionSurvey is the result of one check.

@@ -66,7 +66,8 @@ func (p *Process) watchForRivals() {
 
 // checkYielded fails for a member that has yielded under its current list, and forgets any earlier list.
 func (p *Process) checkYielded() error {
-	facts, _ := datadir.ReadFacts(p.stage, p.config.Dir) // Start reports an error
+	// Those that Open has read would be empty if the host has repaired the identity since. Start reports an error.
+	facts, _ := datadir.ReadFacts(p.stage, p.config.Dir)
 	if err := p.config.List.CheckYielded(facts.Yielded, p.config.Dir); err != nil || facts.Yielded.List == 0 {
 		return err
 	}

@@ -25,23 +25,21 @@ type youth struct {
 	heedsOtherClusters bool
 }
 
-// loadYouth reads a server's youth, or starts it if the member is about to bootstrap.
-func (p *Process) loadYouth(members *host.Group) error {
+// loadYouth takes a server's youth from f, or starts it there if the member is about to bootstrap.
+func (p *Process) loadYouth(f *datadir.Facts, members *host.Group) {
 	if p.keys == nil {
-		return nil
+		return
 	}
 	_, isInitial := members.Configuration().Member(p.config.ID)
 	// A member that starts late is not young if its cluster already requires keys.
 	isNew := !p.hasRun && members.Status().LastIndex == 0 // a log that is being repaired is empty too
 	bootstraps := isInitial && isNew && !p.Host.Replacing() && !p.config.PeerKeys.IsDemanded
-	return datadir.UpdateFacts(p.stage, p.config.Dir, func(f *datadir.Facts) {
-		//mutant:true restart-makes-a-cluster-young
-		if bootstraps {
-			f.Youth = datadir.Youth{Left: youthTime, HeedsOtherClusters: p.config.HeedsOtherClusters}
-		}
-		p.youth.left.Store(int64(f.Youth.Left))
-		p.youth.heedsOtherClusters = f.Youth.HeedsOtherClusters
-	})
+	//mutant:true restart-makes-a-cluster-young
+	if bootstraps {
+		f.Youth = datadir.Youth{Left: youthTime, HeedsOtherClusters: p.config.HeedsOtherClusters}
+	}
+	p.youth.left.Store(int64(f.Youth.Left))
+	p.youth.heedsOtherClusters = f.Youth.HeedsOtherClusters
 }
 
 // countYouth returns once the cluster is established, or the member stops.
