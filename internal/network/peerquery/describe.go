@@ -39,6 +39,16 @@ func (p Peer) Describe(own lineage.Record, addresses ...string) (lineage.Descrip
 	return d, err
 }
 
+// DescribeRunning is Describe for a caller that needs a running member. For any other server, IsWaiting is true of its
+// error. That spares a waiting server of 0.8.0 the queries for its phase.
+func (p Peer) DescribeRunning(own lineage.Record) (lineage.Description, error) {
+	d, err := p.describeRunning()
+	if err == errRelease08 {
+		return release08(p).describe(own, nil)
+	}
+	return d, err
+}
+
 func (p Peer) describe() (lineage.Description, error) {
 	d, _, err := describeMethod.call(p, struct{}{})
 	if len(d.Members) > raft.MembersMax {

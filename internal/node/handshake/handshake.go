@@ -132,11 +132,7 @@ type meeting struct {
 
 func (g *Guard) meet(m transport.Meeting) meeting {
 	return meeting{m, sync.OnceValues(func() (lineage.Description, error) {
-		d, err := peerquery.Peer(m.Ask).Describe(g.member.State().Record)
-		if err == nil && !d.IsRunning() {
-			return lineage.Description{}, peerquery.ErrWaiting
-		}
-		return d, err
+		return peerquery.Peer(m.Ask).DescribeRunning(g.member.State().Record)
 	})}
 }
 
