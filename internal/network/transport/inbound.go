@@ -253,8 +253,7 @@ func (t *Transport) acceptHello(conn net.Conn, h wire.Hello) error {
 		}
 	}
 	if err != nil {
-		t.vetMisdirected(conn, h)
-		t.reportForeign(conn, h)
+		t.reportMisdirected(conn, h)
 		return err
 	}
 	if err := t.vetInbound(h); err != nil {

@@ -291,23 +291,21 @@ func TestOnlyAVerifiedCertificateReplacesAKey(t *testing.T) {
 func TestRejectedHellosAreReported(t *testing.T) {
 	for h, want := range map[wire.Hello]string{
 		{ClusterID: cluster, To: 1}:                         "",
-		{ClusterID: cluster + 1, To: 1}:                     "foreign",
-		{ClusterID: cluster + 1, To: 3}:                     "foreign",
-		{ClusterID: cluster, To: 3}:                         "misdirected,foreign",
-		{ClusterID: lineage.RecoveredID(cluster, 1), To: 3}: "misdirected,foreign",
+		{ClusterID: cluster + 1, To: 1}:                     "other cluster: true, related member: false",
+		{ClusterID: cluster + 1, To: 3}:                     "other cluster: true, related member: false",
+		{ClusterID: cluster, To: 3}:                         "other cluster: false, related member: true",
+		{ClusterID: lineage.RecoveredID(cluster, 1), To: 3}: "other cluster: true, related member: true",
+		{ClusterID: lineage.RecoveredID(cluster, 1), To: 1}: "other cluster: true, related member: false",
 	} {
 		inMemory(t, func(t *testing.T, n *memory) {
 			reports := make(chan string, 2)
-			report := func(kind string) func(Meeting) {
-				return func(m Meeting) {
-					if reports <- kind; m.Peer != 2 || m.Address != "n2:1" {
-						t.Errorf("the meeting is %+v", m)
-					}
+			report := func(m Meeting) {
+				reports <- fmt.Sprintf("other cluster: %t, related member: %t", m.IsOtherCluster, m.IsForRelatedMember)
+				if m.Peer != 2 || m.Address != "n2:1" {
+					t.Errorf("the meeting is %+v", m)
 				}
 			}
-			m := n.start(t, 1, "n1:1", func(c *Config) {
-				c.Foreign, c.Misdirected = report("foreign"), report("misdirected,")
-			})
+			m := n.start(t, 1, "n1:1", func(c *Config) { c.Misdirected = report })
 			h.From, h.Address = 2, "n2:1"
 			n.dialAs(t, m, h).readResponse()
 			time.Sleep(time.Second)

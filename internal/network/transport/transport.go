@@ -74,11 +74,8 @@ type Config struct {
 	// MeetCluster, if it is set, is called with the cluster ID of a server that has rejected this member at a peer's
 	// address, because it belongs to another cluster. It is called from several goroutines.
 	MeetCluster func(id uint64)
-	// Misdirected, if it is set, is called for a rejected hello to another member of this cluster, or of one that was
-	// recovered from it.
+	// Misdirected, if it is set, is called for a rejected hello to another member or cluster.
 	Misdirected func(Meeting)
-	// Foreign, if it is set, is called for a rejected hello to another member or cluster.
-	Foreign func(Meeting)
 	// CheckRelease, if it is set, returns the result of peerquery.Release.Check for the member that is expected at an
 	// address.
 	CheckRelease func(_ context.Context, cluster uint64, member raft.NodeID, address string) error

@@ -14,8 +14,9 @@ type Meeting struct {
 	Peer raft.NodeID
 	// Called is true for an inbound connection: the peer dialed this member.
 	Called bool
-	// IsOtherCluster can be true only for Config.Foreign.
-	IsOtherCluster bool
+	// These can be true only for Config.Misdirected. IsForRelatedMember means that the hello was for another member of
+	// this cluster, or of one that was recovered from it, and that the peer has an address at which to ask it.
+	IsOtherCluster, IsForRelatedMember bool
 	// Address is the peer's presumed address. It is empty if the peer dialed and advertises none.
 	Address string
 	// Ask sends a query to the peer's presumed address: see the function Ask. Another server may respond there.

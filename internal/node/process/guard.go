@@ -86,10 +86,10 @@ func (p *Process) vet(m transport.Meeting) error {
 	return p.guard.Vet(m)
 }
 
-// vetForeign implements transport.Config.Foreign.
-func (p *Process) vetForeign(m transport.Meeting) {
+// vetMisdirected implements transport.Config.Misdirected.
+func (p *Process) vetMisdirected(m transport.Meeting) {
 	p.noteWitness(m)
-	if (guarded{p}).State().HeedsOtherClusters {
+	if m.IsForRelatedMember || (guarded{p}).State().HeedsOtherClusters {
 		p.guard.VetMisdirected(m)
 	}
 }

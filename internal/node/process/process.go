@@ -198,8 +198,7 @@ func (p *Process) listen() (err error) {
 	}
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.meetCluster
-	t.Misdirected, t.CheckRelease = p.guard.VetMisdirected, p.checkRelease
-	t.Foreign = p.vetForeign
+	t.Misdirected, t.CheckRelease = p.vetMisdirected, p.checkRelease
 	listening := make(chan struct{})
 	t.Serve = func(query string) (wire.HelloReply, bool) {
 		// A query may arrive before Listen has returned.
