@@ -144,25 +144,31 @@ func (p *Process) peersOfHeld(own survey.Own) []string {
 
 // judgeBootstrap acts on a survey. It returns the cause of the hold, or nil once the member runs or has stopped.
 func (p *Process) judgeBootstrap(own *survey.Own, s survey.Survey) error {
-	v, cause := p.updateHold(own, s)
-	isOwnCluster := v.By.Cluster == own.Cluster
-	isLost := v.Peers == startup.Known && isOwnCluster
+	leave, cause := p.updateHold(own, s)
+	if leave != nil {
+		leave()
+	}
+	return cause
+}
+
+// wayOut returns what a member does that turns out to be no initial one, or nil if the verdict does not show that.
+func (p *Process) wayOut(own *survey.Own, v survey.Verdict) (leave func()) {
+	isLost := v.Peers == startup.Known && v.By.Cluster == own.Cluster
 	switch {
 	// A peer's rejection may have started the replacement already.
 	case p.Host.Replacing(), isLost && p.config.AutoReplace, v.HasOtherMembers:
-		p.rejoin()
+		return p.rejoin
 	case isLost:
-		p.Host.Rejected(v.By.Member, wire.WrongIncarnation, "it lists another data directory")
+		return func() { p.Host.Rejected(v.By.Member, wire.WrongIncarnation, "it lists another data directory") }
 	case v.Peers == startup.Unlisted:
-		p.Members.Fail(host.RemovedWhileEmpty(v.By.Member))
-	default:
-		return cause
+		return func() { p.Members.Fail(host.RemovedWhileEmpty(v.By.Member)) }
 	}
 	return nil
 }
 
-// updateHold ends the hold, or publishes and returns its cause. It holds the lock, so that no witness is missed.
-func (p *Process) updateHold(own *survey.Own, s survey.Survey) (survey.Verdict, error) {
+// updateHold ends the hold, or publishes and returns its cause. It holds the lock, so that no witness is missed. If the
+// member is no initial one, it leaves the hold to the result of wayOut, which the caller runs without the lock.
+func (p *Process) updateHold(own *survey.Own, s survey.Survey) (leave func(), cause error) {
 	b := &p.bootstrap
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -175,14 +181,13 @@ func (p *Process) updateHold(own *survey.Own, s survey.Survey) (survey.Verdict, 
 	v := survey.Judge(*own, s)
 	own.Reports = v.Reports
 	b.doubts.Store(!v.MayConfirm || v.HasOtherMembers)
-	var cause error
+	if leave := p.wayOut(own, v); leave != nil {
+		return leave, nil
+	}
 	switch {
-	case p.Host.Replacing(), v.HasOtherMembers, v.By.Cluster == own.Cluster && v.Peers == startup.Known,
-		v.Peers == startup.Unlisted: // the caller acts
-		return v, nil
 	case v.Peers == startup.None, v.Peers == startup.Expected:
 		p.endBootstrapHold()
-		return v, nil
+		return nil, nil
 	case v.Reason == survey.Witnessed:
 		cause = witnessError(v.Witness, s.At(v.Witness.Address).Cluster, own.Cluster)
 	case v.Reason == survey.Archived:
@@ -195,7 +200,7 @@ func (p *Process) updateHold(own *survey.Own, s survey.Survey) (survey.Verdict, 
 		cause = missingError(v.Missing)
 	}
 	b.hold.Store(&cause)
-	return v, cause
+	return nil, cause
 }
 
 // rejoin ends the hold of a member that must not act as an initial one. ReplaceSelf continues from there.
