@@ -120,7 +120,7 @@ func (p *Player) act(action string) Moment {
 	return m
 }
 
-// Over reports whether the run has ended, and Told whether its story has ended.
+// Over reports whether the run has ended, and IsStoryOver whether its story has ended.
 func (p *Player) Over() bool        { return p.over }
 func (p *Player) IsStoryOver() bool { return p.story == nil || len(p.story.Beats) == 0 }
 

@@ -35,6 +35,9 @@ type Beat struct {
 	Others []string `json:"others,omitempty"`
 	Do     []string `json:"do,omitempty"`
 	Say    string   `json:"say"`
+	// StartsTask marks the caption to which the story's task, its last caption, sends the reader back. The page then
+	// keeps the task on the screen from here on.
+	StartsTask bool `json:"startsTask,omitempty"`
 }
 
 // activeStory is a story in progress.

@@ -11,13 +11,17 @@ const eventsMax = 14;
 const columnsMin = 10;
 const columnsMax = 40; // older entries are not drawn
 
-/** @param {Film} film */
-export function frameOf(film) {
+/**
+ * @param {Film} film
+ * @param {boolean} hasTask see Playback.hasTask
+ */
+export function frameOf(film, hasTask) {
 	const { cluster: c, entries, now } = film;
 	const members = shown(c);
 	return {
 		heading: headingOf(film),
 		caption: captionOf(film),
+		task: taskOf(film, hasTask),
 		clock: `${(now / 1000).toFixed(2)} s`,
 		members: members.map((m) => memberOf(c, m, now)),
 		links: linksOf(c, members),
@@ -55,6 +59,27 @@ function captionOf(film) {
 	if (film.isFull && film.isAtEnd) return { text: "The run is too long. Go back, or start another.", wrong: false };
 	const { caption } = film.moment;
 	return { text: caption?.text ?? openingOf(film.run), wrong: caption?.kind === "wrong" };
+}
+
+/**
+ * taskOf returns the story's task, which is its last caption, while the user carries it out. That takes several steps,
+ * and the first one replaces the caption.
+ * @param {Film} film
+ * @param {boolean} hasTask
+ */
+function taskOf(film, hasTask) {
+	const beats = film.run.scenario?.story?.beats.filter((beat) => beat.say) ?? [];
+	const start = hasTask ? beats.findIndex((beat) => beat.startsTask) : -1;
+	const from = start >= 0 ? start : beats.length - 1;
+	if (from < 0 || film.caption < from) return "";
+	// An action ends the story before it tells the task, so the members' IDs come from the captions so far.
+	const ids = {};
+	film.captions.slice(0, film.caption + 1).forEach((at, i) => {
+		const said = [...film.moments[at].say.matchAll(/\bn(\d+)/g)];
+		[...beats[i].say.matchAll(/\bn(?:\{(\w+)\}|\d+)/g)].forEach(([, name], k) => (ids[name] = said[k][1]));
+	});
+	const task = beats.at(-1).say.replace(/\{(\w+)\}/g, (_, name) => ids[name]);
+	return task === film.moment.caption?.text ? "" : task;
 }
 
 /** openingOf returns the caption until something happens. */

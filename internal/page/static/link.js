@@ -13,11 +13,11 @@
  */
 
 /**
- * source has the parameters that name the run, such as {story: "election"}.
+ * source has the parameters that name the run, such as {story: "election"}, and task: see Playback.hasTask.
  * @typedef {{source: Record<string, string>, actions: Action[], position?: Position}} Link
  */
 
-const sourceNames = ["recording", "file", "replay", "story", "members", "seed"];
+const sourceNames = ["recording", "file", "replay", "story", "task", "members", "seed"];
 
 /**
  * @param {string} fragment

@@ -143,14 +143,14 @@ const shareMoment = control(() => {
 // Drawing.
 
 function draw() {
-	const frame = frameOf(playback.film);
+	const frame = frameOf(playback.film, playback.hasTask);
 	const quiet = { text: "Nothing more happens by itself. Write a command, or inject a fault.", wrong: false };
 	const caption = quietAt === playback.link ? quiet : frame.caption;
 	$("screen").classList.remove("failed");
 	text($("asks"), frame.heading);
 	drawCaption(caption);
-	drawSentence($("task"), playback.task);
-	$("task").hidden = !playback.task;
+	drawSentence($("task"), frame.task);
+	$("task").hidden = !frame.task;
 	text($("clock"), frame.clock);
 	drawActs($("acts"), frame, selected, act);
 	drawLogs($("logs").querySelector("table"), frame.logs);

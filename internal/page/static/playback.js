@@ -30,9 +30,6 @@ export class Playback {
 
 	#source;
 
-	/** @type {{text: string, from: number} | null} a task that was shown, and the caption that it goes back to */
-	#task = null;
-
 	/**
 	 * open opens a link. Without a position it plays from the start, and with one it is paused there.
 	 * @param {string} fragment
@@ -63,10 +60,9 @@ export class Playback {
 		return actions.length === 0 ? scenario?.story : undefined;
 	}
 
-	/** The story's task while the user carries it out. It has several steps, and the first one replaces the caption. */
-	get task() {
-		const task = this.#task && this.film.caption >= this.#task.from ? this.#task.text : taskOf(this.film);
-		return task === this.film.moment.caption?.text ? "" : task;
+	/** hasTask is true once the user has gone back from a task that asks for that. The link has it too. */
+	get hasTask() {
+		return "task" in this.#source;
 	}
 
 	/** isSeeking is true while the position that the user has asked for is not simulated yet. */
@@ -212,10 +208,9 @@ export class Playback {
 	}
 
 	#pause() {
-		const { captions, moments } = this.film;
-		const text = taskOf(this.film);
-		const words = /Go back to “(.+?)”/.exec(text)?.[1];
-		if (words) this.#task = { text, from: captions.findIndex((i) => moments[i].say.includes(words)) };
+		const beats = this.film.run.scenario?.story?.beats.filter((beat) => beat.say) ?? [];
+		const isAtTask = this.film.caption === beats.length - 1;
+		if (isAtTask && beats.some((beat) => beat.startsTask)) this.#source = { ...this.#source, task: "" };
 		this.playing = false;
 		this.reading = this.#target = null;
 	}
@@ -250,16 +245,6 @@ export class Playback {
 		if (this.film.isComplete) return false;
 		return this.story ? this.film.captions.length < this.scale.captions : !this.film.cluster.calm;
 	}
-}
-
-/**
- * taskOf returns the story's last caption up to the film's position, if it is a task.
- * @param {Film} film
- * @returns {string}
- */
-function taskOf(film) {
-	const say = film.moments[film.captions[film.caption]]?.say ?? "";
-	return say.startsWith("Your turn.") ? say : "";
 }
 
 const isNotable = (moment) => moment.told.length > 0 || Boolean(moment.say);

@@ -62,7 +62,7 @@ const tasks = {
 		(user, l, f) => {
 			while (!user.frame.caption.text.includes("three of five have")) user.playback.turn(-1);
 			user.playback.turn(-1);
-			assert.equal(user.playback.task, "", "the task is shown before its first step");
+			assert.equal(user.frame.task, "", "the task is shown before its first step");
 			user.playback.turn(1);
 			user.press(l, "Write");
 			eventually(user, (p) => p.isCommitted("B"));
@@ -152,9 +152,11 @@ for (const story of stories) {
 		const [pattern, task] = tasks[story.name];
 		const ids = idsIn(user.frame.caption.text, pattern);
 		user.playUntil(() => false, Number(process.env.PLAYGROUND_WAIT_MS));
-		assert.equal(user.playback.task, "", "the task is on the screen twice");
+		assert.equal(user.frame.task, "", "the task is on the screen twice");
+		const { text } = user.frame.caption;
 		task(user, ...ids);
-		assert.match(user.playback.task, pattern, "the task is no longer on the screen");
+		assert.equal(user.frame.task, text, "the task is no longer on the screen");
+		assert.equal((await User.open(user.playback.permalink)).frame.task, text, "the link does not show the task");
 		assert.equal(user.frame.failed, null);
 	};
 }

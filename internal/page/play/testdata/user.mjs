@@ -33,7 +33,7 @@ export class User {
 
 	/** @returns {Frame} */
 	get frame() {
-		return structuredClone(frameOf(this.playback.film));
+		return structuredClone(frameOf(this.playback.film, this.playback.hasTask));
 	}
 
 	/** arrive waits until the page has reached the position that was asked for. */
@@ -66,11 +66,11 @@ export class User {
 		const { playback } = this;
 		const end = playback.film.now + ms;
 		playback.playing = true;
-		let holds = condition(frameOf(playback.film));
+		let holds = condition(frameOf(playback.film, playback.hasTask));
 		while (!holds && playback.playing && playback.film.now < end) {
 			playback.reading = null;
 			this.animate(100, 3, 0); // at most one moment
-			holds = condition(frameOf(playback.film));
+			holds = condition(frameOf(playback.film, playback.hasTask));
 		}
 		playback.playing = false;
 		return Boolean(holds);
