@@ -58,12 +58,7 @@ func TestLostResponses(t *testing.T) {
 	save("overtaken", "Saved as revision 7")
 	b.await(says("key", "later"))
 
-	delayed := make(chan call, 1)
-	onWrite(func(sent call) {
-		sent.r = sent.r.Clone(context.Background())
-		delayed <- sent
-		sent.lose()
-	})
+	delayed := b.delayWrites()
 	save("delayed", "unchanged so far")
 	(<-delayed).forward()
 	b.await(says("outcome", "Saved as revision 9"))
@@ -103,6 +98,21 @@ func TestLostResponses(t *testing.T) {
 	b.await(hasDraft("rejected"))
 }
 
+// delayWrites fails each write for the page before the server has seen it. The test forwards it later.
+func (b console) delayWrites() <-chan call {
+	delayed := make(chan call, 1)
+	b.set(func(sent call) bool {
+		if sent.path != "/v3/kv/txn" {
+			return false
+		}
+		sent.r = sent.r.Clone(context.Background())
+		delayed <- sent
+		sent.lose()
+		return true
+	})
+	return delayed
+}
+
 // TestNoDeletionDuringWrite: the console sends one write at a time, so it must not offer a second one and drop it.
 func TestNoDeletionDuringWrite(t *testing.T) {
 	c := startMember(t)
@@ -124,16 +134,7 @@ func TestNoDeletionDuringWrite(t *testing.T) {
 func TestOutcomeNamesItsKey(t *testing.T) {
 	c := startMember(t)
 	b := c.openConsole("tab=keys")
-	delayed := make(chan call, 1)
-	b.set(func(sent call) bool {
-		if sent.path != "/v3/kv/txn" {
-			return false
-		}
-		sent.r = sent.r.Clone(context.Background())
-		delayed <- sent
-		sent.lose()
-		return true
-	})
+	delayed := b.delayWrites()
 	b.press("New key")
 	b.fill("draft-name", "first")
 	b.fill("draft-value", "text")
