@@ -174,6 +174,7 @@ func (a *auditor) auditWhole(ctx context.Context, cursor cursor) {
 	if errors.Is(err, errYielded) {
 		return
 	}
+	// An intact history gets a baseline, and is pruned. For any other, StepLog locates the history again.
 	isIntact := err == nil && found.corrupt == nil && !a.planFailed
 	if isIntact {
 		err = a.setBaseline(ctx, &c, cursor, found)

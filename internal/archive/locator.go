@@ -121,6 +121,7 @@ func (l *locator) findCursor(ctx context.Context, cat *catalog, term raft.Term) 
 
 // cursorIn returns the end of the candidate that this member continues, or the start of a new history.
 func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
+	// i is the candidate to continue, or -1.
 	i := slices.IndexFunc(own, func(h candidate) bool {
 		if term == 0 { // a follower would report the history that a revert has abandoned as its current backup
 			return !l.owner.evidenceFor(cat.records, h).compare(h.head).Is(lineage.Forked)
@@ -135,6 +136,7 @@ func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, t
 	if !cat.isComplete && (i < 0 || !l.isClearChoice(cat, own[i])) {
 		return c, errNeedsAll
 	}
+	// Before it starts over, rule out that the history is only unreadable, or that the store is not mounted.
 	if i < 0 {
 		err = l.checkUnreadable(cat, own, term)
 	} else if term == 0 {
@@ -148,6 +150,7 @@ func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, t
 	if err != nil {
 		return c, err
 	}
+	// A member without a key must not add plain objects to an encrypted archive.
 	encrypted := false
 	if i >= 0 {
 		c, err = l.resume(ctx, own[i].backupHistory, term)
@@ -228,6 +231,7 @@ func (l *locator) candidates(ctx context.Context, c *catalog) (own []candidate, 
 			own = append(own, candidate{backupHistory: h, head: head.Last, encrypted: head.Encrypted, endErr: err})
 		}
 	}
+	// Note which candidates another one has replaced, or has been preferred to.
 	for i := range own {
 		c.loadRecordedEnd(ctx, &own[i])
 		for _, o := range own {
@@ -240,6 +244,8 @@ func (l *locator) candidates(ctx context.Context, c *catalog) (own []candidate, 
 			own[i].passedOver = own[i].passedOver || o.id != own[i].id && c.isClaimed(o.id)
 		}
 	}
+	// Prefer one that was written at these addresses, whose end is in this log, that is not replaced, that is the
+	// current one, and that is the longest, in this order.
 	slices.SortStableFunc(own, func(a, b candidate) int {
 		return cmp.Or(prefer(a.hadAnyOf(addresses), b.hadAnyOf(addresses)),
 			prefer(l.shipper.hasEntry(a.head), l.shipper.hasEntry(b.head)),

@@ -97,6 +97,7 @@ func (l *locator) predecessors(all []*backupHistory, reverted []candidate) (ids 
 	// A snapshot file does not say which cluster it is from, so the addresses have to identify it.
 	fromFile := o.History == 0 && (o.Kind == datadir.FromBackup || o.Kind == datadir.Migrated)
 	isKnown := func(id string) bool { return slices.Contains(ids, id) }
+	// Follow the links in both directions, until they lead to no further history.
 	for n := -1; n < len(ids); {
 		n = len(ids)
 		for _, h := range all {

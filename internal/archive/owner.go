@@ -197,12 +197,14 @@ func (o *owner) askHolders(ctx context.Context, readAt time.Time, histories ...*
 func (o *owner) acquire(ctx context.Context, c *catalog, readAt time.Time, m header) (conflict, error) {
 	id := m.History
 	h, holder := c.find(id), c.records.holder(id)
+	// The last holder of this history may be a clone that still runs.
 	mustAsk := o.leader().decideAccess(c.records, id) == accessAfterAsking || o.isMoving(holder)
 	if h != nil && o.holds != id && mustAsk {
 		if err := o.askHolders(ctx, readAt, h); err != nil {
 			return conflict{}, err
 		}
 	}
+	// A claim is due if this history replaces the current one, or is current beside one that its claim does not list.
 	others, claims := c.others(id), false
 	if c.isClaimed(id) { // this cluster is running, so no history that has appeared since can have replaced it
 		claims = slices.ContainsFunc(others, func(s claimEntry) bool { return !slices.Contains(c.claim.Others, s) })
@@ -226,6 +228,7 @@ func (o *owner) acquire(ctx context.Context, c *catalog, readAt time.Time, m hea
 		c.claimed = []string{id}
 		c.claim, c.claimErr = claim, nil
 	}
+	// A history that is not the current one is written too, as a rival.
 	found, err := o.conflictIn(ctx, c, id)
 	if err != nil {
 		return found, err

@@ -10,7 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
-// conflict describes another cluster's use of the archive.
+// conflict describes another cluster's use of the archive. The leader keeps uploading in either case: it is displaced
+// if the other history is the current one, or contends with its own. Otherwise the other cluster only writes a rival.
 type conflict struct {
 	err       error
 	displaced bool // a restore would not choose this cluster's history by default

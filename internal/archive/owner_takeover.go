@@ -20,6 +20,7 @@ func (o *owner) mayTakeOver(
 		return false, err
 	}
 	m.Cluster, m.Incarnations = o.options.Cluster, o.source.Incarnations()
+	// Each history that is current now must allow the takeover, and each whose holder may still run must be asked.
 	var running []*backupHistory
 	ends := map[string]Point{}
 	for _, h := range previous {
@@ -60,7 +61,8 @@ func (o *owner) previous(ctx context.Context, c *catalog, id string) (found []*b
 	return slices.DeleteFunc(slices.Clone(found), func(h *backupHistory) bool { return h == nil || h.id == id }), err
 }
 
-// isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
+// isOwn reports whether a history is a twin of m's (see isTwinOf), or one of the same cluster that has lost its
+// manifests. In both cases the cluster has only lost track of it, and may replace it.
 func (c *catalog) isOwn(ctx context.Context, h *backupHistory, m *header) (bool, error) {
 	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
 		return c.claimErr == nil && (c.claim.History != h.id || c.claim.isTwinOf(m)), nil

@@ -93,7 +93,7 @@ type takeover struct {
 	loss      lineage.Loss
 
 	here       bool // it was written at one of the leader's peer addresses
-	sourceHere bool // so was the history from which the leader's cluster was restored
+	sourceHere bool // the history from which the leader's cluster was restored was written at one of them
 }
 
 // isAllowed reports whether the leader's history may become the current one, if no objection arrives in time.

@@ -79,6 +79,7 @@ type replay struct {
 // restoreBase restores the plan's full backup. If that is lost, it falls back to an earlier one and a longer log.
 func (r *replay) restoreBase(ctx context.Context) error {
 	planned := r.fulls[r.base].Last.Index
+	// first is the error of the planned backup. An earlier one serves only if its log reaches the planned one.
 	for first := error(nil); ; {
 		err := r.restoreFull(ctx, &r.fulls[r.base])
 		if !isLost(err) {
@@ -204,17 +205,20 @@ func (r *replay) applySegment(s *segment) error {
 		if err != nil {
 			return err
 		}
+		// batchEnd keeps a batch wholly inside or outside the range of the digest.
 		if want.after < end && end <= want.last {
 			got = got.plus(d)
 		}
 		r.at = s.positionAt(end)
 		r.at.Revision = r.sink.Revision()
+		// If the batch ends at a mark, the cluster has recorded its revision there.
 		m := s.marks[searchMarks(s.marks, end)]
 		hasBothRevisions := m.index == end && m.revision != 0 && r.at.Revision != 0
 		if hasBothRevisions && m.revision != r.at.Revision {
 			return diverged(start, end)
 		}
 	}
+	// The digest is one sum, so it is comparable only if all its entries were applied here.
 	coversDigest := start <= want.after && want.last <= r.at.Index
 	isComparable := got.Version != 0 && got.Version == want.Version
 	if coversDigest && isComparable {

@@ -66,6 +66,7 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 	if c.endsAsClaimed(ctx, h) {
 		return c.claim.Ends[id], nil
 	}
+	// Collect what the claim, the newest manifest, the last object and the reached record say about the end.
 	known, errs := []Point{c.claim.Ends[id]}, []error{c.loadNewest(ctx, h)}
 	if len(h.fulls) > 0 {
 		head, err := c.loadHead(ctx, h)
@@ -93,6 +94,7 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 		return end, fmt.Errorf("the revisions of the earlier history %s are unknown, so a restore needs "+
 			"--bump-revision: %w", id, err)
 	}
+	// Some of them are unreadable, but the names still show the last index.
 	entry, _ := c.claim.entryFor(id)
 	return extrapolate(end, max(h.lastIndex(), raft.Index(reached.number), entry.End.Index)), nil
 }

@@ -113,6 +113,7 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) (err error) {
 	if err := a.loadLog(ctx, p.backupHistory, full); err != nil {
 		return err
 	}
+	// named is the highest index in any name, and end how far the log continues the base. Between them is a gap.
 	named := p.lastIndex()
 	end, unreadable := a.contiguousEnd(ctx, p.backupHistory, full)
 	if unreadable != nil && (t.isNewest() || !isUnreadableObject(unreadable) || t.isAfter(end.Last.Point)) {
@@ -134,6 +135,7 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) (err error) {
 			err = a.checkTimed(ctx, p, t.Time)
 		}
 	}
+	// A target after the end is not rounded down to it: the operator would get an older state than requested.
 	beyond := p.last == end.Last.Index && t.isAfter(end.Last.Point)
 	switch {
 	case err != nil:

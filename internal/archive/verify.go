@@ -72,7 +72,8 @@ func (a *Archive) verifyHistory(ctx context.Context, h *backupHistory, count fun
 	return errors.Join(problems...)
 }
 
-// checkGap returns an error if segments between two full backups were deleted.
+// checkGap returns an error if segments between two full backups were deleted. A gap that the uploader has caused is no
+// error: the reason of the later backup shows that, or a gap object.
 func (a *Archive) checkGap(ctx context.Context, h *backupHistory, full, next *object) error {
 	_, end := chain(h.segments, full.Last.Index)
 	// Without a later segment, the log upload may not have caught up with the full backup yet.

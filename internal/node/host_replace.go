@@ -41,6 +41,7 @@ const (
 // is bounded, because the caller may be the one that adds this host or starts the rest of a quorum.
 func (h *Host) awaitGroups(ctx context.Context) {
 	for waited := false; h.mayFindGroups(); waited = true {
+		// Wait for a first dial, and for the replacement if there is a sign of a lost directory.
 		limit := h.hosts.config.rtt().Timeout(firstDialTimeout, rtt.Query)
 		if h.hosts.runtime.Host.Replacing() || h.hosts.runtime.HasUnconfiguredPeer() {
 			limit += replaceTimeouts * max(h.hosts.config.ElectionTimeout, time.Second)

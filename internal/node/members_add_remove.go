@@ -145,7 +145,9 @@ func amends(current raft.Configuration, id uint64) bool {
 	return current.Apart && (current.Change^id)>>amendmentBits == 0
 }
 
-// awaitAmended waits for the rest of c after an amendment. before is the configuration from which c started.
+// awaitAmended waits for the change c, after an AddMember or a RemoveMember has amended it. The configuration then has
+// another change's ID, so c is complete when each member that it affects has reached the role that c gives it. before
+// is the configuration from which c started.
 func (n *Node[C, R]) awaitAmended(ctx context.Context, c Change, before raft.Configuration) error {
 	wanted := c.raft().Members
 	for _, m := range before.Members {

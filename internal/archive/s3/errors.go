@@ -151,6 +151,8 @@ func (e requestError) Is(target error) bool {
 	return target == archive.ErrExplained || errors.Is(e.advice, target)
 }
 
+// explain returns the error of a request as the archive needs it: with advice for the operator, and with the kind by
+// which callers decide, such as fs.ErrPermission.
 func explain(request string, at *s3Endpoint, err error) requestError {
 	e := requestError{text: fmt.Sprintf("%s: %v", request, err)}
 	response, ok := errors.AsType[*s3Error](err)

@@ -53,7 +53,8 @@ func (s *Sender) handleReply(st *stream, r *raft.InstallSnapshotReply, now time.
 	}
 }
 
-// handleRegression handles a member that has less than before: it was restarted, or has rejected a file.
+// handleRegression rewinds a stream whose receiver reports a lower offset than before: it was restarted, or has
+// rejected a file for its checksum. The file may be corrupt on this member's disk, so that is verified.
 func (s *Sender) handleRegression(st *stream, offset uint64, now time.Duration) {
 	switch {
 	case st.isCheckpoint():

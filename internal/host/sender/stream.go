@@ -96,7 +96,8 @@ func (s *Sender) startStream(g *Group, peer raft.NodeID, minIndex raft.Index, no
 		"index", uint64(st.file.Meta().Index), "bytes", st.file.Size(), "checkpoint", st.isCheckpoint())
 }
 
-// handleOpenError has a snapshot replaced that cannot be sent. The member asks again with each heartbeat.
+// handleOpenError handles a snapshot that cannot be opened for a peer. If another attempt would fail too, it has a new
+// snapshot taken. It need not retry: the core asks for a snapshot again with each heartbeat.
 func (s *Sender) handleOpenError(g *Group, peer raft.NodeID, err error, now time.Duration) {
 	switch {
 	case errors.Is(err, errNoOutgoing): // one is being taken

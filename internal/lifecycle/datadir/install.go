@@ -114,7 +114,8 @@ func (in Install) RemoveWork() error {
 	return in.FS.SyncDir(in.Dir)
 }
 
-// Clear moves the old member's files to Old, and all of each entry that also names.
+// Clear moves the old member's files to Old. It can be repeated after a crash. From a subdirectory it moves only the
+// files that Balsa has created, unless also names that entry.
 func (in Install) Clear(also ...string) error {
 	present, err := in.FS.List(in.Dir)
 	if err == nil {
@@ -125,6 +126,7 @@ func (in Install) Clear(also ...string) error {
 	others := slices.DeleteFunc(slices.Clone(also), func(name string) bool { return slices.Contains(Entries(), name) })
 	for _, name := range append(Entries(), others...) {
 		from, to := in.path(name), fspath.Join(in.Dir, in.Old, name)
+		// isMovedFile: Old has the original already, so the file here is a new one, and must not overwrite it.
 		isMovedFile := false
 		if err == nil && slices.Contains(moved, name) && !IsLink(from) {
 			isMovedFile, err = isFile(in.FS, from)

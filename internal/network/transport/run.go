@@ -67,7 +67,8 @@ func (l *lane) run() {
 	}
 }
 
-// pump writes to conn until it breaks. The outbox records the cause.
+// pump writes the outbox to conn until that breaks, or the outbox is drained and closed. A second goroutine reads the
+// peer's keepalives. The outbox records why the connection has ended.
 func (l *lane) pump(conn net.Conn) {
 	watched := make(chan struct{})
 	go func() {

@@ -89,6 +89,7 @@ func NewGuard(m Member, start lineage.Record) *Guard {
 	if len(start.Previous) > 0 || m.State().IsReplacing { // in neither case is this an empty directory that bootstraps
 		return g
 	}
+	// A voter that this member has never met may be a survivor of an earlier bootstrap: see vetInitialVoter.
 	for _, peer := range start.Membership.Members {
 		if peer.Suffrage == raft.Voter && peer.Incarnation == 0 {
 			g.unverified.Store(peer.ID, true)

@@ -23,7 +23,8 @@ type Record struct {
 	Alone        bool // it has bootstrapped the cluster, and has been its only voter ever since
 	FirstMeeting bool // it started without a record of the other side's directory, and has not checked it since
 	HasLeader    bool
-	// HeedsOtherClusters means that a cluster with any ID may be the one that it has bootstrapped again.
+	// HeedsOtherClusters is for a member of a newly bootstrapped cluster. A cluster that dials its address may be the
+	// original one even if it has another ID, as after a restore, so the member asks that cluster too.
 	HeedsOtherClusters bool
 }
 

@@ -62,8 +62,9 @@ func (t *replayLog) addAck(p cluster.Packet, m raft.Message) {
 	t.acks = append(t.acks, p)
 }
 
-// replayAcks replays to a new leader the acknowledgments from its previous term as leader. Sometimes it then hears
-// nothing new, and receives reads.
+// replayAcks delivers to a new leader, once more, the acknowledgments from its previous term as leader, which it must
+// not count. Sometimes it also cuts off the leader and sends it reads, so that only the old messages could confirm
+// them.
 func replayAcks(m *cluster.Member) {
 	w, n := m.W, m.W.Network
 	old := replayLogs.Of(m).acks

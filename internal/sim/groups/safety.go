@@ -216,7 +216,9 @@ func (p *replica) checkVote(term raft.Term, candidate raft.NodeID) {
 	p.ballots[b] = candidate
 }
 
-// Saving checks what a host is about to write to its WAL, and records what it has written.
+// Saving is called twice for each write of a host's WAL. Before the write it checks the configurations in it, and
+// records how far the replica may acknowledge. Once the write is durable, it records how far the log must survive a
+// crash.
 func Saving(m *cluster.Member, s *wal.Save, durable bool) {
 	g := runs.Of(m.W).group(s.Group)
 	if g == nil { // a host-level record
@@ -224,6 +226,7 @@ func Saving(m *cluster.Member, s *wal.Save, durable bool) {
 	}
 	p := g.on(m.ID)
 	g.compacted = max(g.compacted, max(s.First, 1)-1)
+	// end is where the log ends after the save. One without entries changes that only if it resets the log.
 	end := logEnd{s.BaseTerm, s.First - 1}
 	if n := len(s.Entries); n > 0 {
 		end = logEnd{s.Entries[n-1].Term, s.Entries[n-1].Index}
@@ -235,6 +238,7 @@ func Saving(m *cluster.Member, s *wal.Save, durable bool) {
 		p.countSave()
 		return
 	}
+	// The log has caught up with the one that the replica has lost.
 	if !end.before(p.lostEnd) {
 		p.lostEnd = logEnd{}
 	}
