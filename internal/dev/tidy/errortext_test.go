@@ -50,7 +50,9 @@ func checkErrorText(src *source) (found []finding) {
 	for _, p := range src.packages(notTest) {
 		phrases := phraseConstants(p)
 		for _, f := range p.files {
-			if path.Base(f.path) == "errortext.go" || slices.Contains(assertOnText, f.path) {
+			// Nobody can reword the errors of a release.
+			if name := path.Base(f.path); name == "errortext.go" || name == "release08.go" ||
+				slices.Contains(assertOnText, f.path) {
 				continue
 			}
 			for _, decl := range f.ast.Decls {

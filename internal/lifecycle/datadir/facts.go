@@ -40,6 +40,14 @@ type Facts struct {
 	LostWrites LossFacts `json:"lostWrites,omitzero"`
 	// Restore is the origin of a restored cluster that was forced into this one before it had a backup.
 	Restore Origin `json:"restore,omitzero"`
+	// MemoryLimits are zero unless another server of the cluster may still run 0.8 with the memory store.
+	MemoryLimits MemoryLimits `json:"memoryLimits,omitzero"`
+}
+
+// MemoryLimits are the smallest among the servers that have the memory store. Zero means no limit.
+type MemoryLimits struct {
+	QuotaBytes  int64 `json:"quota,omitzero"`
+	MemoryBytes int64 `json:"memory,omitzero"`
 }
 
 // LossFacts are a server's evidence that its cluster may have lost writes.

@@ -37,9 +37,9 @@ import (
 // Each call charges what it allocates to its budget.Account, and is rejected if a charge does not fit into the budget.
 // Package grpcmem charges headers, requests and responses; the store, the watches and the gateway charge the rest.
 //
-// Everything else is measured after each garbage collection: caches, connections, and a store in memory. It shrinks the
-// budget, and near the limit the member admits no calls that need much memory: see shed.go. Leases and users also have
-// limits of their own: see shares.go.
+// Everything else is measured after each garbage collection: caches and connections. It shrinks the budget, and near
+// the limit the member admits no calls that need much memory: see shed.go. Leases and users also have limits of their
+// own: see shares.go.
 //
 // An embedded member shares the heap with an application, so it estimates that part instead: see BudgetConfig.Estimate.
 
@@ -55,7 +55,6 @@ type Budget struct {
 
 	leases, users share
 	holders       leaseHolders
-	isStoreOnDisk bool
 
 	read      func() heap
 	collect   func()
@@ -98,7 +97,6 @@ type BudgetConfig struct {
 	Received, Sent  prometheus.Counter // of gRPC bytes
 	Logger          *slog.Logger
 	Clients         *Tracker
-	OnDisk          bool // the keys take no memory
 	// LeaseBytes and UserBytes return the memory of the leases, and of the users and roles. They must not block.
 	LeaseBytes, UserBytes func() int64
 	// Estimate returns the member's memory outside the budget: its store, connections and watchers. If it is set, the
@@ -108,7 +106,7 @@ type BudgetConfig struct {
 
 // NewBudget returns a budget whose capacity is set from the current heap.
 func NewBudget(c BudgetConfig) *Budget {
-	b := &Budget{Clients: c.Clients, isStoreOnDisk: c.OnDisk, read: readHeap, collect: runtime.GC}
+	b := &Budget{Clients: c.Clients, read: readHeap, collect: runtime.GC}
 	b.leases = share{resource: fair.Leases, read: c.LeaseBytes, what: "leases", remedy: "revoke unused leases"}
 	b.users = share{
 		resource: fair.Users, read: c.UserBytes, what: "users, roles and permissions", remedy: "delete some of them",

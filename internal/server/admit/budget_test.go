@@ -85,21 +85,18 @@ func TestShedding(t *testing.T) {
 	const writes = "Put Txn LeaseGrant Lock Campaign Proclaim"
 	for _, test := range []struct {
 		live, held, leases int64
-		onDisk             bool
 		rejected           string
 	}{
-		{880, unshedBytesMax, 0, true, ""},
-		{881, unshedBytesMax, 0, true, "Range RangeStream Snapshot LeaseLeases"},
-		{941, unshedBytesMax, 0, true, "Range RangeStream Snapshot LeaseLeases " + writes},
-		{881, unshedBytesMax - 1, 0, true, "Snapshot"},
-		{941, unshedBytesMax - 1, 0, true, "Snapshot " + writes},
-		{941, unshedBytesMax - 1, 900, true, "Snapshot"},
-		{941, unshedBytesMax - 1, 900, false, "Snapshot " + writes},
-		{941, unshedBytesMax, 900, true, "Range RangeStream Snapshot LeaseLeases " + writes},
+		{880, unshedBytesMax, 0, ""},
+		{881, unshedBytesMax, 0, "Range RangeStream Snapshot LeaseLeases"},
+		{941, unshedBytesMax, 0, "Range RangeStream Snapshot LeaseLeases " + writes},
+		{881, unshedBytesMax - 1, 0, "Snapshot"},
+		{941, unshedBytesMax - 1, 0, "Snapshot " + writes},
+		{941, unshedBytesMax - 1, 900, "Snapshot"},
+		{941, unshedBytesMax, 900, "Range RangeStream Snapshot LeaseLeases " + writes},
 	} {
 		b := fakeBudget(&heap{})
 		b.leases.read, b.leases.what = func() int64 { return test.leases }, "leases"
-		b.isStoreOnDisk = test.onDisk
 		b.Force(nil, test.held)
 		b.updateCapacity(heap{live: test.live})
 		for name := range rpcinfo.Methods {

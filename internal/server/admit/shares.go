@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
-// Leases, and users with their roles, stay in memory whatever the store. Every member must apply a command alike, so
+// Leases, and users with their roles, stay in memory, unlike the keys. Every member must apply a command alike, so
 // they are limited where a command is proposed. A member can therefore exceed a limit: it may have less memory than
 // the others, or than at its previous start.
 

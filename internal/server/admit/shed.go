@@ -13,8 +13,8 @@ import (
 // header, before the request is read. Peer traffic, health checks, lease renewals and calls that free memory are never
 // shed. Neither are watches: a client would treat a rejection as the end of its watch.
 //
-// Rejecting a client that holds little would free little, and would last for as long as the store fills the memory. So
-// its reads pass, and the budget limits their size.
+// Rejecting a client that holds little would free little, and would last for as long as the memory is full. So its
+// reads pass, and the budget limits their size.
 
 // shedding is the set of calls that are rejected.
 type shedding int32
@@ -27,8 +27,7 @@ const (
 
 func (s shedding) String() string { return [...]string{"nothing", "reads", "reads and writes"}[s] }
 
-// readsShedPercent and writesShedPercent are the memory usage at which shedding starts. A store at its default quota
-// stays below both.
+// readsShedPercent and writesShedPercent are the memory usage at which shedding starts.
 const (
 	readsShedPercent  = 88
 	writesShedPercent = 94
@@ -71,7 +70,7 @@ func (b *Budget) Admit(name string, client *fair.Ledger) error {
 		}
 		return b.shed(rejectedRead, client, cause, errReadsShed)
 	case level == ShedWrites && method != nil && method.Effect == rpcinfo.Grows:
-		if holdsLittle && cause != nil && b.isStoreOnDisk { // the write adds nothing to what fills the memory
+		if holdsLittle && cause != nil { // the write adds nothing to what fills the memory
 			return nil
 		}
 		return b.shed(RejectedWrite, client, cause, errWritesShed)

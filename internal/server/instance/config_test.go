@@ -20,7 +20,6 @@ func configOf(r *run) Config { return Config{*r.Settings, r.Identity, r.Deps} }
 
 // params validates a copy.
 func (c Config) params() (Params, error) {
-	c.OnDisk = true
 	err := c.ValidateFor(c.Identity)
 	return Params{Settings: &c.Settings, Identity: c.Identity, Deps: c.Deps}, err
 }

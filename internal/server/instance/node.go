@@ -28,9 +28,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (part.Node, 
 	st := sm.Store
 	r.Health.IsBuildingResponse = st.IsBuildingResponse
 	st.Observe(r.Metrics.ObserveApply)
-	r.Disk.NextSnapshotBytes = func() int64 { return 0 }
-	r.Disk.MergeBytes = func() int64 { return min(st.Size(), platform.MergeBytesMax) }
-	r.Disk.FullSnapshotBytes = st.Size
+	r.Disk.StoreBytes = st.Size
 	config := r.nodeConfig(st)
 	config.PeerKeys = r.peerKeySettings(st)
 	config.Resume, config.Health, config.DefersReplay = r.resume, r.Health, true

@@ -40,7 +40,6 @@ func (c *Server) OpenStoreAt(dir string) (kv.Disk, error) {
 // UseDiskStore sets Deps.OpenStore. cache and memtable are the sizes in bytes of the cache and of
 // each memtable.
 func UseDiskStore(s *settings.Settings, deps *settings.Deps, cache, memtable int64) {
-	s.OnDisk = true
 	// The cache is split in half: cached keys give the fastest point reads, and cached blocks also serve ranges.
 	s.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{

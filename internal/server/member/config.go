@@ -2,6 +2,7 @@ package member
 
 import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/server/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
@@ -19,8 +20,8 @@ type Config struct {
 
 	Listeners []diagnosis.Listener // that other hosts may be able to reach
 	RecentLog *serverlog.Tail
-	Signer    authn.Signer      // for AuthToken
-	StoreDisk kv.RepairableDisk // nil if the keys are in memory
+	Signer    authn.Signer // for AuthToken
+	StoreDisk kv.RepairableDisk
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog
@@ -28,6 +29,8 @@ type Config struct {
 	HasServedState bool
 	// Found is what MemberDir showed of lost writes before the start.
 	Found newhistory.Directory
+	// MemoryLimits are those that MemberDir has recorded.
+	MemoryLimits datadir.MemoryLimits
 	// LostArchiveEnd is the node's method. It may be nil.
 	LostArchiveEnd newhistory.LostArchiveEnd
 	// BackupPolicy is nil for a server that has no archive, and cannot inherit one.

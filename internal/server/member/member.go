@@ -70,6 +70,8 @@ type Member struct {
 	Backups    *backups.Manager
 	Reports    *reports.Reporter
 	Forwarder  *forward.Forwarder
+
+	MemoryLimiter *writes.MemoryLimiter
 }
 
 // New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for at
@@ -92,9 +94,7 @@ func New(config Config, n part.Node, st part.Store, others part.Peers, start fun
 	s.Budget = s.newBudget()
 	s.WatchMemory.Budget = s.Budget
 	s.Watches.SetBudget(s.WatchMemory)
-	if config.OnDisk {
-		s.Watches.ReadInBackground()
-	}
+	s.Watches.ReadInBackground()
 	s.addParts(config, start)
 	s.Tokens.CacheBytesMax = s.Budget.Limit() / tokenCacheShare
 	s.Tokens.RemainingAtPeers = s.Access.TokenRemainingAtPeers
@@ -127,6 +127,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	s.Reports.Start(ctx, start)
 	start(func() { s.Levels.Run(ctx, ready) })
 	start(func() { s.Quota.Run(ctx) })
+	start(func() { s.MemoryLimiter.Run(ctx) })
 	start(func() { s.Reads.Run(ctx) })
 	start(func() { s.Routing.Run(ctx) })
 	start(func() { s.TokenKeys.Run(ctx) })

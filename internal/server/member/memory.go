@@ -14,7 +14,7 @@ func (s *Member) newBudget() *admit.Budget {
 		TotalBytes: s.Config.MemoryBytes, GoBytes: s.Config.GoMemoryBytes(),
 		MaxRequestBytes: s.Config.MaxRequestBytes,
 		Received:        s.Metrics.Calls.ReceivedBytes, Sent: s.Metrics.Calls.SentBytes, Logger: s.Config.Logger,
-		Clients: s.Clients, OnDisk: s.Config.OnDisk, LeaseBytes: s.leaseBytes, UserBytes: s.Store.AuthBytes,
+		Clients: s.Clients, LeaseBytes: s.leaseBytes, UserBytes: s.Store.AuthBytes,
 	}
 	if !budget.OwnsProcess.Load() {
 		c.Estimate = s.estimateMemory
@@ -24,11 +24,8 @@ func (s *Member) newBudget() *admit.Budget {
 
 // estimateMemory is admit.BudgetConfig.Estimate. It must not lock the store, or a stalled disk would stall the budget.
 func (s *Member) estimateMemory() int64 {
-	store := s.Store.Size()
-	if s.Config.OnDisk {
-		// A cache never shrinks. If one that is too large counted in full, the member would reject calls forever.
-		store = min(store, s.Config.StoreCacheBytes, s.Config.GoMemoryBytes()/2)
-	}
+	// A cache never shrinks. If one that is too large counted in full, the member would reject calls forever.
+	store := min(s.Store.Size(), s.Config.StoreCacheBytes, s.Config.GoMemoryBytes()/2)
 	conns, httpStreams, _ := s.Conns.Usage()
 	return store + s.leaseBytes() + s.Store.AuthBytes() + conns + httpStreams + s.WatchMemory.Watchers.Held()
 }

@@ -33,8 +33,10 @@ func (s *Member) addParts(c Config, start func(func())) {
 	s.Levels = levels.New(b)
 	s.Alarms = alarms.NewSetter(b, s.Levels)
 	s.Quota = alarms.NewQuota(b, s.Alarms)
+	s.MemoryLimiter = writes.NewMemoryLimiter(b, s.Quota, c.MemoryLimits)
 	s.Writes = writes.New(b, writes.Parts{
 		Budget: s.Budget, Responses: s.Responses, Reads: s.Reads, Access: s.Access, Levels: s.Levels, Quota: s.Quota,
+		MemoryLimiter: s.MemoryLimiter,
 	})
 	s.Leases = leases.New(b, c.LeaseBacklog, start)
 

@@ -134,7 +134,8 @@ func (d *Dir) newestBase() (_ *Salvaged, isOutdated bool, _ error) {
 	return &Salvaged{Store: empty, Source: "an empty store"}, true, err
 }
 
-// isOnlyCurrentBase reports whether m is the newest snapshot of a member that keeps its keys in memory.
+// isOnlyCurrentBase reports whether m is the newest snapshot of a member that has no store, as with the memory
+// store of 0.8 and earlier.
 func (d *Dir) isOnlyCurrentBase(m snapshot.Meta) bool {
 	isNewer := func(other snapshot.Meta) bool { return other.Index > m.Index }
 	return len(d.glob(datadir.Stores)) == 0 && !slices.ContainsFunc(d.snapshotNames(), isNewer)

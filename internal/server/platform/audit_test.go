@@ -11,7 +11,7 @@ func TestAuditLeavesFreeSpace(t *testing.T) {
 	d := NewDisk(t.TempDir())
 	there := DiskSpace{Free: 10 << 30, Total: 20 << 30}
 	d.Measure = func(string) (DiskSpace, error) { return there, nil }
-	d.NextSnapshotBytes = func() int64 { return 1 << 30 }
+	d.StoreBytes = func() int64 { return 1 << 30 }
 	may := d.AuditSpaceCheck("log/audit.log")
 	expect := func(what string, want error) {
 		t.Helper()

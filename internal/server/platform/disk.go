@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 
@@ -26,40 +25,34 @@ import (
 //	below FullBytes                 stops voluntarily, if the others are a quorum with space
 //	none, and the WAL must grow     stops, as after any failed write
 //
-// Needs is the reserve plus the next snapshot. Only a new snapshot lets the log and the old snapshot be deleted, and so
-// frees space after clients have deleted keys. The reserve is for what is written while the alarm is active: writes in
-// flight, deletes, compactions, elections, and the store's own files.
+// Needs is the reserve plus what the store rewrites before it frees space. The reserve is for what is written while the
+// alarm is active: writes in flight, deletes, compactions, elections, and the store's own files.
 //
 // A stopped member starts again once space is available: see waiting.Ports.AwaitSpace.
 
-// MergeBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
+// MergeBytesMax is the most that the store rewrites at a time, before it removes the old files.
 const MergeBytesMax = 256 << 20
 
 // DiskSpace is the free and total space of a file system.
 type DiskSpace = diskprobe.Space
 
-const snapshotsDir = datadir.SnapshotsDir
-
 // diskDirs are the data directory and those of its subdirectories that may be separate mounts.
-var diskDirs = []string{"", snapshotsDir, datadir.WALDir, datadir.StoreDir}
+var diskDirs = []string{"", datadir.SnapshotsDir, datadir.WALDir, datadir.StoreDir}
 
 // DiskStatus describes the member's disk with the least surplus.
 type DiskStatus struct {
 	DiskSpace
-	Dir       string
-	Needs     int64 // bytes that must be free
-	Known     bool  // false if the system does not report disk space; then nothing is rejected
-	transient int64 // bytes of a snapshot that is being written, or is about to be removed
-
-	fullSnapshots bool // snapshots contain the store
+	Dir   string
+	Needs int64 // bytes that must be free
+	Known bool  // false if the system does not report disk space; then nothing is rejected
 
 	// Inodes are those of the disk where they are scarcest. They cause warnings, but reject no write and no start: some
 	// file systems report made-up counts.
 	Inodes diagnosis.Inodes
 }
 
-// Surplus is the free space beyond what is needed. A snapshot in progress has used part of the space reserved for it.
-func (r DiskStatus) Surplus() int64 { return r.Free + r.transient - r.Needs }
+// Surplus is the free space beyond what is needed.
+func (r DiskStatus) Surplus() int64 { return r.Free - r.Needs }
 
 func (r DiskStatus) IsLow() bool          { return r.Known && r.Surplus() < 2*r.Reserve() }
 func (r DiskStatus) IsInsufficient() bool { return r.Known && r.Surplus() < 0 }
@@ -76,14 +69,12 @@ func (r DiskStatus) String() string {
 
 // Disk monitors the file systems of a data directory. The zero value measures nothing and rejects nothing.
 type Disk struct {
-	Dir               string
-	Measure           func(dir string) (DiskSpace, error)
-	NextSnapshotBytes func() int64 // estimates the size of the next snapshot
-	MergeBytes        func() int64 // estimates how much the store rewrites before it frees space; may be nil
-	// FullSnapshotBytes estimates a snapshot for another member. If it is nil, NextSnapshotBytes applies.
-	FullSnapshotBytes func() int64
+	Dir     string
+	Measure func(dir string) (DiskSpace, error)
 
-	KeyMemory func() int64 // bytes of keys that an on-disk store keeps in memory; nil without one
+	// These are nil until the store is open.
+	StoreBytes func() int64 // the store's size, and about that of a full snapshot
+	KeyMemory  func() int64 // bytes of keys that the store keeps in memory
 
 	last    atomic.Pointer[DiskStatus]
 	Stopped atomic.Pointer[DiskFullError] // why this member stopped voluntarily, or nil
@@ -111,13 +102,23 @@ func (d *Disk) Refresh() DiskStatus {
 	if d.Measure == nil {
 		return DiskStatus{}
 	}
-	r := d.Tightest(d.NextSnapshotBytes())
+	r := d.Tightest(d.mergeBytes())
 	d.last.Store(&r)
 	return r
 }
 
-// Tightest measures all disks, and returns the one with the least surplus given a snapshot of about next bytes.
-func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
+func (d *Disk) storeBytes() int64 {
+	if d.StoreBytes == nil {
+		return 0
+	}
+	return d.StoreBytes()
+}
+
+// mergeBytes estimates how much the store rewrites before it frees space.
+func (d *Disk) mergeBytes() int64 { return min(d.storeBytes(), MergeBytesMax) }
+
+// Tightest measures all disks, and returns the one with the least surplus if the store needs forStore bytes.
+func (d *Disk) Tightest(forStore int64) (tightest DiskStatus) {
 	var own DiskSpace // of the data directory itself
 	var scarcest diagnosis.Inodes
 	for _, name := range diskDirs {
@@ -130,19 +131,15 @@ func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
 		if err != nil {
 			continue // it does not exist, or the system does not report it
 		}
-		r := DiskStatus{DiskSpace: space, Dir: dir, Needs: space.Reserve(), Known: true, fullSnapshots: next > 0}
+		r := DiskStatus{DiskSpace: space, Dir: dir, Needs: space.Reserve(), Known: true}
 		switch {
 		case name == "":
 			own = space
 		case space.Total == own.Total:
 			r.Dir = d.Dir // probably the same disk, which operators know by this name
 		}
-		if name == datadir.StoreDir && d.MergeBytes != nil {
-			r.Needs += d.MergeBytes()
-		}
-		if name == snapshotsDir && next > 0 {
-			r.Needs += next
-			r.transient = min(transientBytes(dir), next)
+		if name == datadir.StoreDir {
+			r.Needs += forStore
 		}
 		if !tightest.Known || r.Surplus() < tightest.Surplus() {
 			tightest = r
@@ -158,19 +155,6 @@ func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
 	}
 	tightest.Inodes = scarcest
 	return tightest
-}
-
-// transientBytes returns the size of all files in the snapshot directory except the largest. There are such files only
-// while a snapshot is written or received, and until its predecessor is removed.
-func transientBytes(dir string) int64 {
-	files, _ := os.ReadDir(dir)
-	var all, largest int64
-	for _, f := range files {
-		if at, err := f.Info(); err == nil { // otherwise it is gone
-			all, largest = all+at.Size(), max(largest, at.Size())
-		}
-	}
-	return all - largest
 }
 
 // Status returns the result of the last Refresh.
@@ -192,48 +176,21 @@ func (d *Disk) Headroom() (bytes int64, known bool) {
 		return 0, false
 	}
 	surplus := max(r.Surplus(), 0)
-	switch {
-	case d.MergeBytes == nil: // each byte is in the last snapshot and the next
-		return surplus / 2, true
-	case r.fullSnapshots: // and in the store's files
-		return surplus / 3, true
-	}
 	// The space for merges grows with the store's files, up to its maximum.
-	return max(surplus/2, surplus-MergeBytesMax+d.MergeBytes()), true
+	return max(surplus/2, surplus-MergeBytesMax+d.mergeBytes()), true
 }
 
 // errNoSnapshotSpace reports a snapshot that was skipped for lack of disk space.
 var errNoSnapshotSpace = errors.New("not enough disk space for a snapshot")
 
-// Fits reports whether bytes can be written without making the disk full.
-func (d *Disk) Fits(bytes int64) bool {
-	if d.Measure == nil {
-		return true
-	}
-	space, err := d.Measure(filepath.Join(d.Dir, snapshotsDir))
-	return err != nil || space.Free-bytes >= space.FullBytes()
-}
-
-// MaySnapshot implements balsa.Config.MaySnapshot. A snapshot never takes the last free space, which the WAL needs.
+// MaySnapshot implements balsa.Config.MaySnapshot. Only another member needs a full snapshot. No space is reserved for
+// it, and it frees none. So it must leave what this member needs, or the alarm might stop all writes.
 func (d *Disk) MaySnapshot(written int64) error {
-	next := d.NextSnapshotBytes()
-	if next == 0 && d.FullSnapshotBytes != nil {
-		return d.checkOutgoingSnapshot(max(d.FullSnapshotBytes()-written, 0))
-	}
-	if !d.Fits(max(next-written, 0)) {
-		return errNoSnapshotSpace
-	}
-	return nil
-}
-
-// checkOutgoingSnapshot is MaySnapshot for the remaining bytes of a snapshot that only another member needs. No space
-// is reserved for it, and it frees none. So it must leave what this member needs, or the alarm might stop all writes.
-func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
 	if d.Measure == nil {
 		return nil
 	}
 	space, err := d.Measure(d.Dir)
-	needs := bytes + space.Reserve() + space.Reserve()/4 + d.MergeBytes()
+	needs := max(d.storeBytes()-written, 0) + space.Reserve() + space.Reserve()/4 + d.mergeBytes()
 	if err != nil || space.Free >= needs {
 		return nil
 	}
@@ -272,7 +229,7 @@ func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
 			return nil
 		}
 		there, err := d.Measure(filepath.Dir(file))
-		if err == nil && there.Total == own.Total && there.Free-bytes < own.Needs-own.transient+own.Reserve() {
+		if err == nil && there.Total == own.Total && there.Free-bytes < own.Needs+own.Reserve() {
 			return errAuditSpace
 		}
 		return nil

@@ -2,7 +2,6 @@ package platform
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -17,63 +16,11 @@ func (f *fakeDisk) measure(string) (DiskSpace, error) {
 	return DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
 
-// TestNextSnapshotNeedsFreeSpace: the surplus is the free space beyond the next snapshot. One that is being written has
-// already used part of that space, and one that is about to be removed will free it.
-func TestNextSnapshotNeedsFreeSpace(t *testing.T) {
-	f := &fakeDisk{}
-	d := &Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: func() int64 { return 1000 }}
-	dir := filepath.Join(d.Dir, snapshotsDir)
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	write := func(name string, bytes int) {
-		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, bytes), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f.free.Store(fakeReserve + 600)
-	for _, step := range []struct {
-		name  string
-		bytes int
-		short bool
-	}{{"old", 900, true}, {"new", 300, true}, {"new", 400, false}, {"new", 1000, false}} {
-		write(step.name, step.bytes)
-		if r := d.Refresh(); r.IsInsufficient() != step.short || d.Status().IsInsufficient() != step.short {
-			t.Errorf("with %d bytes of the %s one: %+v", step.bytes, step.name, r)
-		}
-	}
-}
-
-// TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not started, or is aborted.
-func TestSnapshotsSpareTheLog(t *testing.T) {
-	const size = 10 << 20
-	f := &fakeDisk{}
-	d := &Disk{Measure: f.measure, NextSnapshotBytes: func() int64 { return size }}
-	for _, test := range []struct {
-		free, written int64
-		want          error
-	}{
-		{fakeReserve/4 + size, 0, nil},
-		{fakeReserve/4 + size - 1, 0, errNoSnapshotSpace},
-		{fakeReserve/4 + size/2, size / 2, nil},
-		{fakeReserve/4 + size/2 - 1, size / 2, errNoSnapshotSpace}, // another process used the space
-		{fakeReserve / 4, 2 * size, nil},
-		{fakeReserve/4 - 1, 2 * size, errNoSnapshotSpace},
-	} {
-		f.free.Store(test.free)
-		if err := d.MaySnapshot(test.written); err != test.want {
-			t.Errorf("%+v: %v", test, err)
-		}
-	}
-}
-
 // TestOffersRaiseNoAlarm: an outgoing snapshot is written only if it leaves enough free space.
 func TestOffersRaiseNoAlarm(t *testing.T) {
-	const size, merges = 1 << 30, 1 << 20
+	const size, merges = 1 << 30, MergeBytesMax
 	f := &fakeDisk{}
-	constant := func(n int64) func() int64 { return func() int64 { return n } }
-	d := &Disk{Dir: "data", Measure: f.measure, NextSnapshotBytes: constant(0), FullSnapshotBytes: constant(size),
-		MergeBytes: constant(merges)}
+	d := &Disk{Dir: "data", Measure: f.measure, StoreBytes: func() int64 { return size }}
 	for _, written := range []int64{0, size / 2} {
 		f.free.Store(size - written + merges + fakeReserve + fakeReserve/4)
 		if err := d.MaySnapshot(written); err != nil {

@@ -18,6 +18,7 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(m.Access.PeerService(), nil)
 	g.RegisterService(m.TokenKeys.PeerService(), nil)
 	g.RegisterService(m.Quota.PeerService(), nil)
+	g.RegisterService(m.MemoryLimiter.PeerService(), nil)
 	g.RegisterService(m.Reports.PeerService(), nil)
 	g.RegisterService(m.Backups.Service(false), nil)
 	g.RegisterService(m.Backups.PolicyService(), nil)

@@ -23,7 +23,6 @@ type Settings struct {
 	Dir           string
 	WALDir        string // --wal-dir
 	PlaceholderDB bool   // member/snap/db exists
-	OnDisk        bool   // Deps.OpenStore is set
 	UnsafeNoFsync bool   `shared:"unsafe-no-fsync"`
 
 	// These say how a server finds its cluster.
@@ -71,7 +70,7 @@ type Settings struct {
 	MaxConcurrentStreams uint32
 	MemoryBytes          int64
 	OutsideBytes         int64 // the part of MemoryBytes that is used outside the Go heap
-	StoreCacheBytes      int64 // of the cache in front of the disk store
+	StoreCacheBytes      int64 // of the cache in front of Pebble
 	QuotaBackendBytes    int64 `shared:"quota-backend-bytes"`
 	// UncappedRequestBytes is --max-request-bytes, also above MaxRequestBytesLimit, for an application's services.
 	UncappedRequestBytes int

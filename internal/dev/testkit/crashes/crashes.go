@@ -3,6 +3,7 @@ package crashes
 
 import (
 	"math/rand/v2"
+	"sync"
 
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -40,9 +41,12 @@ func Twice(disk *memfs.FS, do, restart func(*memfs.FS)) []*memfs.FS {
 // atEachStep calls visit before each fsync, rename and removal, and at the end.
 func atEachStep(disk *memfs.FS, do, visit func(*memfs.FS)) {
 	disk = disk.KillClone()
+	var visiting sync.Mutex // do may start goroutines
 	disk.SetHook(func(op memfs.Op, _ string) error {
 		switch op {
 		case memfs.OpSync, memfs.OpSyncDir, memfs.OpRename, memfs.OpRemove:
+			visiting.Lock()
+			defer visiting.Unlock()
 			visit(disk)
 		}
 		return nil

@@ -24,7 +24,6 @@ type Config struct {
 // Open runs the member in its data directory, which is flat if it is new. Without OpenStore, the store is in
 // its usual place, and has small caches.
 func Open(ctx context.Context, c Config) (*instance.Server, error) {
-	c.OnDisk = true
 	if c.OpenStore == nil {
 		loader.UseDiskStore(&c.Settings, &c.Deps, 1<<20, 1<<20)
 	}

@@ -16,9 +16,6 @@ const (
 	fullFor = time.Second
 	// earlySnapshotInterval is the minimum time between two snapshots that are taken to free disk space.
 	earlySnapshotInterval = 10 * time.Second
-	// A log has outgrown the store once outgrownFactor times the store's size, and at least outgrownBytesMin, were
-	// written to it.
-	outgrownFactor, outgrownBytesMin = 8, 20 << 20
 	// transferRetryInterval is the delay after a failed leadership transfer.
 	transferRetryInterval = 5 * time.Second
 	// inodesReminder is the minimum time between two warnings about inodes.
@@ -37,15 +34,14 @@ const (
 
 // diskMonitor is the disk state of a monitor.
 type diskMonitor struct {
-	warned           bool
-	free             int64       // free bytes at the last check
-	firstIndex       balsa.Index // the log's first index, as of the last compaction
-	written          int64       // bytes written to the log up to then
-	writtenAtRequest int64       // the same at the last early snapshot, which may have compacted nothing
-	compactAfter     time.Time
-	transferAfter    time.Time
-	inodesWarnedAt   time.Time
-	fullSince        time.Time
+	warned         bool
+	free           int64       // free bytes at the last check
+	firstIndex     balsa.Index // the log's first index, as of the last compaction
+	written        int64       // bytes written to the log up to then
+	compactAfter   time.Time
+	transferAfter  time.Time
+	inodesWarnedAt time.Time
+	fullSince      time.Time
 
 	// See checkPeers.
 	peers         survey    // of this check; zero while the disk has ample space
@@ -86,7 +82,7 @@ func (k *monitor) checkDisk() {
 // significant. Otherwise deleting keys would free nothing, because the next snapshot waits until the log has grown by
 // the size of the last one.
 func (k *monitor) compactLog(r platform.DiskStatus) {
-	st, next := k.Node.Status(), k.Disk.NextSnapshotBytes()
+	st := k.Node.Status()
 	switch k.disk.firstIndex {
 	case st.FirstIndex:
 	case 0: // at startup, the whole log may be newer than the last snapshot
@@ -94,23 +90,16 @@ func (k *monitor) compactLog(r platform.DiskStatus) {
 	default:
 		k.disk.firstIndex, k.disk.written = st.FirstIndex, int64(st.LogWritten)
 	}
-	// SnapshotBytes is the size of the last full snapshot. next is 0 for small ones, and would always show a gain.
+	// SnapshotBytes is the size of the last full snapshot.
 	gain, gainMin := st.SnapshotBytes-k.Store.Size(), max(r.FullBytes(), st.SnapshotBytes/2)
 	if r.IsLow() {
 		gain, gainMin = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
 	}
-	due := gain >= gainMin || k.outgrows(int64(st.LogWritten)-max(k.disk.written, k.disk.writtenAtRequest), next)
-	if !due || time.Now().Before(k.disk.compactAfter) || !k.Disk.Fits(next) {
+	if gain < gainMin || time.Now().Before(k.disk.compactAfter) || r.IsFull() {
 		return
 	}
-	k.disk.compactAfter, k.disk.writtenAtRequest = time.Now().Add(earlySnapshotInterval), int64(st.LogWritten)
+	k.disk.compactAfter = time.Now().Add(earlySnapshotInterval)
 	k.Node.CompactSoon()
-}
-
-// outgrows reports whether logBytes is far more than a full snapshot of an on-disk store. Without this, a small cluster
-// that has used no lease would keep 80 MiB of log.
-func (k *monitor) outgrows(logBytes, snapshotBytes int64) bool {
-	return k.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownBytesMin, outgrownFactor*snapshotBytes)
 }
 
 // transferLeadership moves leadership to a member with enough disk space while this one has too little. A full disk at

@@ -29,7 +29,7 @@ func inDiskTest(t *testing.T, test func(q *quotaTest, f *fakeDisk)) {
 	f := &fakeDisk{}
 	f.free.Store(512 << 20)
 	prepare := func(m *Quota) {
-		m.Disk = &platform.Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: m.Store.Size}
+		m.Disk = &platform.Disk{Dir: t.TempDir(), Measure: f.measure}
 	}
 	inQuotaTestOf(t, prepare, func(q *quotaTest) {
 		q.setPeers(isShort, isDown) // so the quorum needs this member
@@ -128,7 +128,7 @@ func TestCompactWhenShort(t *testing.T) {
 		{2 * fakeReserve, worth - 1, 0, 0},
 		{2 * fakeReserve, worth, 0, 1},
 		{fakeReserve / 2, worth, 0, 1}, // also when there is an alarm
-		{worth, worth, 0, 0},           // there is no space for the snapshot itself
+		{worth - 1, worth, 0, 0},       // there is no space for the flush
 	} {
 		inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 			q.fill(50)
@@ -166,42 +166,12 @@ func TestNoCompactionWhileDiskFills(t *testing.T) {
 	})
 }
 
-// TestSmallStoreKeepsLittleLog: an on-disk store that still needs full snapshots gets one long before 64 MiB of log. It
-// gets no other until as much is written again, even if that one compacted nothing.
-func TestSmallStoreKeepsLittleLog(t *testing.T) {
-	for _, test := range []struct {
-		snapshot int64
-		written  uint64
-		want     int64
-	}{
-		{1000, outgrownBytesMin, 1}, {1000, outgrownBytesMin - 1, 0}, {outgrownBytesMin / 4, outgrownBytesMin, 0},
-		{0, outgrownBytesMin, 0}, // its snapshots are small ones, which are taken automatically
-	} {
-		f := &fakeDisk{}
-		f.free.Store(512 << 20)
-		prepare := func(m *Quota) {
-			m.OnDisk = true
-			m.Disk = &platform.Disk{Dir: t.TempDir(), Measure: f.measure,
-				NextSnapshotBytes: func() int64 { return test.snapshot }}
-		}
-		inQuotaTestOf(t, prepare, func(q *quotaTest) {
-			q.n.log(1000, 0)
-			time.Sleep(2 * quotaCheckInterval)
-			q.n.log(1000+test.written, 0)
-			if time.Sleep(5 * earlySnapshotInterval); q.n.compacted.Load() != test.want {
-				q.Errorf("%+v: the log was compacted %d times", test, q.n.compacted.Load())
-			}
-		})
-	}
-}
-
 // TestOfferLeavesNothingToGain: the size of the last full snapshot does not trigger small ones.
 func TestOfferLeavesNothingToGain(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(512 << 20)
 	prepare := func(m *Quota) {
-		m.Disk = &platform.Disk{Dir: t.TempDir(), Measure: f.measure,
-			NextSnapshotBytes: func() int64 { return 0 }}
+		m.Disk = &platform.Disk{Dir: t.TempDir(), Measure: f.measure}
 		m.Store = sizedStore{m.Store, fakeReserve}
 	}
 	inQuotaTestOf(t, prepare, func(q *quotaTest) {

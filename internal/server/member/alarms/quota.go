@@ -1,6 +1,7 @@
 package alarms
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync/atomic"
@@ -13,8 +14,7 @@ type Quota struct {
 	*part.Base
 	Alarms *Setter
 
-	limit      int64 // in bytes, never 0
-	unlimited  bool
+	ceiling    atomic.Int64 // see SetCeiling
 	rejections chan chan struct{}
 	// isNeeded is set while this voter's disk lacks space, and the other voters are no quorum with space.
 	isNeeded atomic.Bool
@@ -22,18 +22,23 @@ type Quota struct {
 
 // NewQuota returns a Quota.
 func NewQuota(b *part.Base, alarms *Setter) *Quota {
-	s := &Quota{Base: b, Alarms: alarms, limit: b.QuotaBackendBytes, rejections: make(chan chan struct{})}
-	switch {
-	case b.QuotaBackendBytes > 0:
-	case b.OnDisk: // only the disk limits the store
-		s.limit, s.unlimited = math.MaxInt64, true
-	case b.QuotaBackendBytes < 0:
-		s.limit, s.unlimited = b.MemoryBytes, true
-	default:
-		s.limit = b.MemoryBytes / 3 * 2 // the rest is for work on the store, and for garbage
-	}
-	return s
+	return &Quota{Base: b, Alarms: alarms, rejections: make(chan chan struct{})}
 }
+
+// Limit returns the quota in bytes, or math.MaxInt64 if only the disk limits the store.
+func (s *Quota) Limit() int64 {
+	limit := cmp.Or(s.ceiling.Load(), math.MaxInt64)
+	if s.QuotaBackendBytes > 0 {
+		return min(limit, s.QuotaBackendBytes)
+	}
+	return limit
+}
+
+// IsUnlimited reports whether only the disk can cause a write to be rejected.
+func (s *Quota) IsUnlimited() bool { return s.Limit() == math.MaxInt64 }
+
+// SetCeiling lowers the quota for the sake of other members. Zero restores this member's own.
+func (s *Quota) SetCeiling(bytes int64) { s.ceiling.Store(bytes) }
 
 // Run monitors the store and the disk, until ctx ends.
 func (s *Quota) Run(ctx context.Context) { (&monitor{Quota: s}).run(ctx) }

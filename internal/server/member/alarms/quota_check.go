@@ -50,19 +50,12 @@ const warnHysteresis = 5
 // first. It is never 0, because alerts divide by it.
 func (s *Quota) Effective(size int64) int64 {
 	if headroom, known := s.Disk.Headroom(); known {
-		return min(s.limit, max(1, size+headroom))
+		return min(s.Limit(), max(1, size+headroom))
 	}
-	return s.limit
+	return s.Limit()
 }
 
-func (s *Quota) fits(size int64) bool { return s.unlimited || size <= s.limit }
-
-func (s *Quota) quotaBytes() int64 {
-	if s.unlimited {
-		return math.MaxInt64
-	}
-	return s.limit
-}
+func (s *Quota) fits(size int64) bool { return size <= s.Limit() }
 
 func isWellBelow(size, quota int64) bool { return size <= quota/100*recoveredPercent }
 
@@ -136,9 +129,3 @@ func (s *Quota) awaitAlarm(ctx context.Context) {
 	case <-ctx.Done():
 	}
 }
-
-// Limit returns the quota in bytes or, if the store is unlimited, the size at which it runs out of memory.
-func (s *Quota) Limit() int64 { return s.limit }
-
-// IsUnlimited reports whether only the disk can cause a write to be rejected.
-func (s *Quota) IsUnlimited() bool { return s.unlimited }

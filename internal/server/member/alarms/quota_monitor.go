@@ -34,7 +34,7 @@ type alarmedPeer struct {
 
 func (k *monitor) run(ctx context.Context) {
 	k.Logger.Info("storage quota configured", "quota-bytes", k.Effective(k.Store.Size()),
-		"refuses-writes", !k.unlimited)
+		"refuses-writes", !k.IsUnlimited())
 	tick := time.NewTimer(wakeup.Until(quotaCheckInterval))
 	defer tick.Stop()
 	for {
@@ -77,27 +77,23 @@ func (k *monitor) releaseWaiting() {
 
 // warn logs a warning when the store nears its limit.
 func (k *monitor) warn() {
-	if k.unlimited && k.OnDisk {
+	if k.IsUnlimited() {
 		return // see checkDisk
 	}
 	size := k.Store.Size()
-	percent, reached := int64(float64(size)/float64(k.limit)*100), int64(0)
+	percent, reached := int64(float64(size)/float64(k.Limit())*100), int64(0)
 	if i := slices.IndexFunc(quotaWarnings, func(mark int64) bool { return percent >= mark }); i >= 0 {
 		reached = quotaWarnings[i]
 	}
 	switch {
 	case reached > k.warned:
-		limit, consequence := "its quota", "When it is full, the cluster rejects writes that add data."
+		consequence := "When it is full, the cluster rejects writes that add data."
 		if k.View.Learner() {
 			consequence = "The quota stops no writes until this member becomes a voter."
 		}
-		if k.unlimited {
-			limit = "the memory that this process may use"
-			consequence = "No quota stops writes before the process runs out of memory."
-		}
-		text := fmt.Sprintf("the store uses %d %% of %s. %s Delete keys and compact, or raise the limit",
-			percent, limit, consequence)
-		k.Logger.Warn(text, "size-bytes", size, "quota-bytes", k.limit)
+		text := fmt.Sprintf("the store uses %d %% of its quota. %s Delete keys and compact, or raise the limit",
+			percent, consequence)
+		k.Logger.Warn(text, "size-bytes", size, "quota-bytes", k.Limit())
 	case percent >= k.warned-warnHysteresis:
 		return
 	}
@@ -119,7 +115,7 @@ func (k *monitor) checkOwnAlarm(ctx context.Context) {
 	}
 	hasSpace := func() bool {
 		hasDisk := k.disk.peers.hasQuorum() || k.Disk.Refresh().IsAmple()
-		return k.View.Learner() || isWellBelow(k.Store.Size(), k.quotaBytes()) && hasDisk
+		return k.View.Learner() || isWellBelow(k.Store.Size(), k.Limit()) && hasDisk
 	}
 	raised := slices.Contains(k.Store.QuotaAlarms(), k.ID)
 	switch {
@@ -218,7 +214,7 @@ func (k *monitor) disarmOthers(ctx context.Context) {
 // disarmDelay returns how long the alarm of an unreachable member stays. A quota must hold while its member restarts.
 // But a quorum runs without that member's disk, and each voter that is short of space raises an alarm of its own.
 func (k *monitor) disarmDelay(peer alarmedPeer) time.Duration {
-	if isWellBelow(k.Store.Size(), cmp.Or(peer.quotaBytes, k.quotaBytes())) {
+	if isWellBelow(k.Store.Size(), cmp.Or(peer.quotaBytes, k.Limit())) {
 		return recoveredFor
 	}
 	return unreachableTimeout

@@ -40,7 +40,7 @@ func (s *Quota) PeerService() *grpc.ServiceDesc {
 		if !disk.Known { // or a member that has just started would pass for one with space
 			disk = s.Disk.Refresh()
 		}
-		return &peerSpace{IsShort: disk.IsInsufficient(), QuotaBytes: s.quotaBytes()}, nil
+		return &peerSpace{IsShort: disk.IsInsufficient(), QuotaBytes: s.Limit()}, nil
 	}
 	return &grpc.ServiceDesc{ServiceName: spaceService, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(spaceService, "Own", own),

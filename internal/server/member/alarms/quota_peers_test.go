@@ -77,7 +77,7 @@ func (c fakeConn) Invoke(ctx context.Context, _ string, _, out any, _ ...grpc.Ca
 	}
 	peer := NewQuota(nodetest.Given{
 		Settings: &settings.Settings{QuotaBackendBytes: quota},
-		Disk:     &platform.Disk{Measure: f.measure, NextSnapshotBytes: func() int64 { return 0 }},
+		Disk:     &platform.Disk{Measure: f.measure},
 	}.Base(), nil)
 	response, err := peer.PeerService().Methods[0].Handler(nil, ctx, func(any) error { return nil }, nil)
 	if err == nil {

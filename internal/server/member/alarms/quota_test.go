@@ -314,18 +314,14 @@ func TestLearnersRaiseNoAlarm(t *testing.T) {
 }
 
 func TestQuotaLimit(t *testing.T) {
-	for _, test := range []struct {
-		configured, memory, limit int64
-		rejects                   bool
-	}{
-		{0, 9 << 30, 6 << 30, true}, {0, math.MaxInt64, math.MaxInt64 / 3 * 2, true}, {1000, 9 << 30, 1000,
-			true}, {-1, 9 << 30, 9 << 30, false},
+	for _, test := range []struct{ configured, ceiling, limit int64 }{
+		{0, 0, math.MaxInt64}, {-1, 0, math.MaxInt64}, {1000, 0, 1000}, {1000, 2000, 1000}, {1000, 600, 600},
+		{-1, 600, 600},
 	} {
-		q := NewQuota(nodetest.Given{
-			Settings: &settings.Settings{QuotaBackendBytes: test.configured, MemoryBytes: test.memory},
-		}.Base(), nil)
-		if q.limit != test.limit || q.fits(math.MaxInt64) == test.rejects || !q.fits(500) {
-			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
+		q := NewQuota(nodetest.Given{Settings: &settings.Settings{QuotaBackendBytes: test.configured}}.Base(), nil)
+		q.SetCeiling(test.ceiling)
+		if q.Limit() != test.limit || q.fits(math.MaxInt64) != (test.limit == math.MaxInt64) || !q.fits(500) {
+			t.Errorf("%+v: the limit is %d", test, q.Limit())
 		}
 	}
 	if n := platform.MemoryBytes(); n < 64<<20 || n == math.MaxInt64 {
@@ -336,24 +332,16 @@ func TestQuotaLimit(t *testing.T) {
 // TestEffectiveQuota fills a model of a disk. The reported quota is always the size at which writes stop.
 func TestEffectiveQuota(t *testing.T) {
 	const step = 1 << 20
-	for _, test := range []struct{ total, configured, stores, snapshots int64 }{
-		{200 << 20, 0, 1, 0}, {2 << 30, -1, 1, 0}, {2 << 30, 0, 1, 1}, {1 << 30, 0, 0, 1},
-		{1 << 30, 8 << 30, 1, 0}, {1 << 30, 50 << 20, 1, 0},
+	for _, test := range []struct{ total, configured int64 }{
+		{200 << 20, 0}, {2 << 30, -1}, {1 << 30, 8 << 30}, {1 << 30, 50 << 20},
 	} {
 		size := int64(step)
-		d := &platform.Disk{Dir: t.TempDir(), NextSnapshotBytes: func() int64 { return size * test.snapshots }}
+		d := &platform.Disk{Dir: t.TempDir(), StoreBytes: func() int64 { return size }}
 		d.Measure = func(string) (platform.DiskSpace, error) {
-			return platform.DiskSpace{Total: test.total, Free: test.total - size*(test.stores+test.snapshots)}, nil
+			return platform.DiskSpace{Total: test.total, Free: test.total - size}, nil
 		}
-		if test.stores > 0 {
-			d.MergeBytes = func() int64 { return min(size, platform.MergeBytesMax) }
-		}
-		q := NewQuota(nodetest.Given{
-			Settings: &settings.Settings{
-				OnDisk: test.stores > 0, QuotaBackendBytes: test.configured, MemoryBytes: 1 << 40,
-			},
-			Disk: d,
-		}.Base(), nil)
+		s := &settings.Settings{QuotaBackendBytes: test.configured}
+		q := NewQuota(nodetest.Given{Settings: s, Disk: d}.Base(), nil)
 		var reported []int64
 		for ; q.fits(size) && !d.Refresh().IsInsufficient(); size += step {
 			reported = append(reported, q.Effective(size))

@@ -43,7 +43,7 @@ func (s *Proposer) check(ctx context.Context, c *kv.Command, size int, held *res
 	if err := s.checkRescans(ctx, c.Txn); err != nil {
 		return err
 	}
-	if err := s.chargeTombstones(ctx, op); err != nil {
+	if err := s.MemoryLimiter.check(ctx, op); err != nil {
 		return err
 	}
 	if held.response, err = s.reserveResponse(ctx, op); err != nil {
@@ -62,9 +62,6 @@ func (s *Proposer) check(ctx context.Context, c *kv.Command, size int, held *res
 	// 4. Space for what the write adds, by the store as it is after those waits. etcd's clients know the quota's error,
 	// so it precedes Balsa's own. checkShares charges a lease to its client, so it follows the others.
 	if err := s.Quota.Check(ctx, *c); err != nil {
-		return err
-	}
-	if err := s.checkLeaseSize(op); err != nil {
 		return err
 	}
 	if err := s.checkLongKeys(op); err != nil {

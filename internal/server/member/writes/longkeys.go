@@ -16,7 +16,7 @@ const (
 	keyMemoryShare = 32
 )
 
-// checkLongKeys rejects a put of a long key while a store on disk has too many bytes of keys in memory. It could not
+// checkLongKeys rejects a put of a long key while the store has too many bytes of keys in memory. It could not
 // evict them, and would need them again after a restart.
 func (s *Proposer) checkLongKeys(op kv.Op) error {
 	longest := longestPutKey(op)

@@ -20,6 +20,8 @@ type Parts struct {
 	Access    *access.Checker
 	Levels    *levels.Gate
 	Quota     *alarms.Quota
+
+	MemoryLimiter *MemoryLimiter
 }
 
 // Proposer is the write path. It is safe for concurrent use.
@@ -29,8 +31,7 @@ type Proposer struct {
 
 	IsRehearsal bool // the cluster rehearses a takeover
 
-	FullLeases fullLeases
-	window     *window
+	window *window
 }
 
 // New returns a Proposer.

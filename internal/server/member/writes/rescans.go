@@ -20,9 +20,8 @@ import (
 // of:
 //
 //   - A scan, which may visit every key of its range, also the deleted ones.
-//   - A page: a count, or a read with a limit in key order, of the current keys of a store on disk. The disk counts
-//     without a scan, and skips the keys that earlier commands have deleted. But a page steps over the transaction's
-//     own changes.
+//   - A page: a count, or a read with a limit in key order, of the current keys. The disk counts without a scan, and
+//     skips the keys that earlier commands have deleted. But a page steps over the transaction's own changes.
 
 // unweighedPageKeys is how many keys all pages together may cost by their limits, without a look at the store.
 const unweighedPageKeys = 128 * 2 * fair.CountKeys
@@ -78,13 +77,12 @@ type edge struct {
 type sweep struct {
 	edges  []edge
 	ranges int
-	onDisk bool
 }
 
 // checkRescans rejects a transaction that would scan the same keys too many times. It reads no key unless more than
 // fair.FreeScans operations overlap.
 func (s *Proposer) checkRescans(ctx context.Context, t *kv.TxnRequest) error {
-	w := sweep{onDisk: s.OnDisk}
+	var w sweep
 	if w.walk(t, false); w.ranges <= fair.FreeScans {
 		return nil
 	}
@@ -238,7 +236,7 @@ func (w *sweep) walk(t *kv.TxnRequest, record bool) {
 func (w *sweep) startOf(r *kv.RangeRequest) edge {
 	stopsEarly := r.CountOnly || r.Limit > 0 && ranges.InKeyOrder(r) && !r.HasFilters()
 	switch {
-	case stopsEarly && w.onDisk && r.Revision <= 0:
+	case stopsEarly && r.Revision <= 0:
 		return edge{of: overlap{pages: 1}, page: r}
 	case r.CountOnly:
 		return edge{of: overlap{scans: 1}}

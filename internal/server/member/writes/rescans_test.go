@@ -12,7 +12,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/memdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/server/admit"
-	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -52,12 +51,12 @@ func TestRescansAreBounded(t *testing.T) {
 	check("compares of deleted keys", kv.TxnRequest{Compare: slices.Repeat([]kv.Compare{all}, 2000)}, true)
 }
 
-// TestPagesAreCharged: on disk, a read with a limit is cheap in any range, unless it steps over the transaction's
-// changes. The check only weighs keys, so a store in memory stands in for the disk.
+// TestPagesAreCharged: a read with a limit is cheap in any range, unless it steps over the transaction's
+// changes.
 func TestPagesAreCharged(t *testing.T) {
 	st := memdisk.NewStore()
 	s := New(nodetest.Given{
-		Settings: &settings.Settings{OnDisk: true}, Store: st, Node: &nodetest.Lagging{},
+		Store: st, Node: &nodetest.Lagging{},
 	}.Base(), Parts{Budget: &admit.Budget{}})
 	const keys = 10_000
 	var puts, deletes, apart []kv.Op

@@ -67,6 +67,9 @@ func (s *starter) advance(ctx context.Context) error {
 	if step.LacksLock() || ctx.Err() != nil {
 		return nil
 	}
+	if err := s.prepareConversion(step); err != nil {
+		return err
+	}
 	s.begin(step)
 	return s.act(ctx, step)
 }
