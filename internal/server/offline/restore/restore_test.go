@@ -59,6 +59,20 @@ func put(value string) kv.Command {
 	return kv.Command{Put: &kv.PutRequest{Key: []byte("key"), Value: bytes.Repeat([]byte(value), 200)}}
 }
 
+// TestOldMembersAreForgotten: the new cluster must not list the old one's members, or wait for its lessor.
+func TestOldMembersAreForgotten(t *testing.T) {
+	config, store := member(t, 1), teststore.New(t)
+	_, err := run(t.Context(), config, Options{Continuation: Continuation{IsExactCopy: true}}, applying(
+		kv.Command{Publish: &kv.MemberAttributes{ID: 5, Name: "old"}},
+		kv.Command{KeepLeases: &kv.KeepLeasesRequest{Member: 5, Token: 9}}))
+	check(t, err)
+	_, err = node.LoadDataDir(config, storemachine.New(store))
+	check(t, err)
+	if len(store.Members()) != 0 || store.Keeper() != (kv.Keeper{}) {
+		t.Errorf("members %v, lessor %v", store.Members(), store.Keeper())
+	}
+}
+
 // TestNewHistoryIsTheDefault: only a named option keeps the leases or the revisions.
 func TestNewHistoryIsTheDefault(t *testing.T) {
 	grant := kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 60}}
