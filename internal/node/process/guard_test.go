@@ -122,3 +122,28 @@ func TestChangesWakeTheChecks(t *testing.T) {
 		}
 	})
 }
+
+// TestWhenTheGuardAsksAboutAMisdirectedHello: a hello for an unrelated cluster concerns only a young cluster.
+func TestWhenTheGuardAsksAboutAMisdirectedHello(t *testing.T) {
+	for name, test := range map[string]struct{ isRelated, heeds, isAsked bool }{
+		"for a related member":            {isRelated: true, isAsked: true},
+		"for an unrelated cluster":        {},
+		"for an unrelated cluster, young": {heeds: true, isAsked: true},
+	} {
+		withRecovered(t, name, func(t *testing.T, p *Process, _ *memnet.Network) {
+			p.replacer = newReplacer(p.config, p.Host.Identity(), nil)
+			p.guard = handshake.NewGuard(guarded{p}, lineage.Record{})
+			p.youth.left.Store(int64(youthTime))
+			p.youth.heedsOtherClusters = test.heeds
+			isAsked := false
+			ask := func(string) (wire.HelloReply, error) {
+				isAsked = true
+				return wire.HelloReply{}, io.EOF
+			}
+			p.vetMisdirected(transport.Meeting{Peer: 9, Called: true, Ask: ask, IsForRelatedMember: test.isRelated})
+			if isAsked != test.isAsked {
+				t.Errorf("the guard has asked the peer: %t", isAsked)
+			}
+		})
+	}
+}
