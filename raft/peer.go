@@ -53,7 +53,7 @@ type peer struct {
 	// Quiescence, as of the leader's last check.
 	watched  bool // the peer's host monitors this host
 	gone     bool // the peer is down, and the others quiesce without it
-	quiesced bool // it has acknowledged a heartbeat of sleep.round, and has been sent nothing else since
+	quiesced bool // it has acknowledged a heartbeat of quiescence.round, and has been sent nothing else since
 
 	// Detection of a lost log: see lostlog.go.
 	doubt doubt

@@ -136,7 +136,7 @@ func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, t
 	if !cat.isComplete && (i < 0 || !l.isClearChoice(cat, own[i])) {
 		return c, errNeedsAll
 	}
-	// Before it starts over, rule out that the history is only unreadable, or that the store is not mounted.
+	// A history that is only unreadable, or a store that is not mounted, is no reason to start a new one.
 	if i < 0 {
 		err = l.checkUnreadable(cat, own, term)
 	} else if term == 0 {
