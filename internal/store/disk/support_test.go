@@ -252,6 +252,8 @@ func TestBrokenCosts(t *testing.T) {
 // BenchmarkSelfTest measures what each process pays once, before it opens its first store.
 func BenchmarkSelfTest(b *testing.B) {
 	for b.Loop() {
-		selfTest()
+		if s := selfTest(); s != (pebblefmt.Support{}) {
+			b.Fatalf("%+v", s)
+		}
 	}
 }

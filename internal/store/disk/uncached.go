@@ -39,8 +39,8 @@ func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
 
 // openUncached reports whether r.uncached can read the value, and opens it if so.
 func (r *reader) openUncached(v pebble.LazyValue) bool {
-	if r.uncached != nil {
-		return pebblefmt.InBlobFile(v)
+	if isInBlob := pebblefmt.InBlobFile(v); !isInBlob || r.uncached != nil {
+		return isInBlob
 	}
 	if linkedPebble().UncachedReads != nil {
 		return false
