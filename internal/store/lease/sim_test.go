@@ -101,7 +101,7 @@ func (s *simulated) renew(r *Renewal, then func(*Renewal)) {
 const unconfirmedPrefix = "unconfirmed"
 
 func (s *simulated) confirmRenewal(p *process, leader balsa.NodeID, r *Renewal, then func(*Renewal)) {
-	c := &confirmation{request: r, store: p.Machine().(*kv.Store), then: then}
+	c := &confirmation{request: r, store: p.Machine().(teststore.VolatileStore).Store(), then: then}
 	p.Read(c.onRead)
 	p.Ask(leader, append([]byte(unconfirmedPrefix), write(r)...), func(b []byte) {
 		var result renewal.Result
@@ -148,7 +148,7 @@ func (s *simulated) Start(p *process) {
 	k.lessor = New(Config{
 		Member: uint64(p.ID()), Rand: rand.New(rand.NewPCG(s.cluster.Rand().Uint64(), 0)),
 		ClockDrift: s.cluster.ClockDrift(),
-	}, withoutBacklog{p.Machine().(*kv.Store)})
+	}, withoutBacklog{p.Machine().(teststore.VolatileStore).Store()})
 	p.Answer(func(question []byte, reply func([]byte)) {
 		question, unconfirmed := bytes.CutPrefix(question, []byte(unconfirmedPrefix))
 		r := s.read(question)

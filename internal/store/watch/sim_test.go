@@ -35,14 +35,13 @@ func TestSimulatedReplicas(t *testing.T) {
 
 // observedStore reports the snapshots that it restores. It does not resume from its disk.
 type observedStore struct {
-	balsa.StateMachine[kv.Command, kv.Response]
-	store     func() *kv.Store // a function, as in teststore.Volatile
+	teststore.VolatileStore
 	onRestore func(*observedStore)
 }
 
 func (s *observedStore) Restore(r io.Reader) error {
 	s.onRestore(s)
-	return s.StateMachine.Restore(r)
+	return s.VolatileStore.Restore(r)
 }
 
 // simulate returns the member of each watch that was open while a snapshot was restored.
@@ -57,8 +56,7 @@ func simulate(t *testing.T, workload string) (restored []balsa.NodeID) {
 	}
 	sim.Test(t, sim.Machine[kv.Command, kv.Response]{
 		New: func() balsa.StateMachine[kv.Command, kv.Response] {
-			s := memdisk.NewStore()
-			return &observedStore{teststore.Volatile(s), func() *kv.Store { return s }, onRestore}
+			return &observedStore{teststore.Volatile(memdisk.NewStore()), onRestore}
 		},
 		Command: randomCommand,
 		Model: func() func(balsa.Entry[kv.Command, kv.Response]) kv.Response {
@@ -128,7 +126,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (response kv.
 
 // Start implements sim.Companion. Each process has a hub that polls the store.
 func (s *simulated) Start(p *process) {
-	s.hubs[p] = NewHub(p.Machine().(*observedStore).store())
+	s.hubs[p] = NewHub(p.Machine().(*observedStore).Store())
 	var look func()
 	look = func() {
 		s.hubs[p].Advance()

@@ -41,17 +41,24 @@ func NewDisk(t testing.TB) kv.Disk {
 
 // Volatile hides the methods by which a store resumes from its disk. A node then keeps the state in snapshots and the
 // log, so a test can restart it with a new, empty store.
-func Volatile(s *kv.Store) balsa.StateMachine[kv.Command, kv.Response] {
-	return volatile{func() *kv.Store { return s }}
+func Volatile(s *kv.Store) VolatileStore {
+	return VolatileStore{func() *kv.Store { return s }}
 }
 
-// volatile holds the store in a function, because a node rejects a wrapper whose field has methods that it hides.
-type volatile struct{ store func() *kv.Store }
+// VolatileStore is the result of Volatile. It holds the store in a function, because a node rejects a wrapper whose
+// field has methods that it hides.
+type VolatileStore struct{ store func() *kv.Store }
 
-func (v volatile) Apply(batch iter.Seq[balsa.Entry[kv.Command, kv.Response]]) error {
+// Store returns the store.
+func (v VolatileStore) Store() *kv.Store { return v.store() }
+
+// Apply implements balsa.StateMachine.
+func (v VolatileStore) Apply(batch iter.Seq[balsa.Entry[kv.Command, kv.Response]]) error {
 	return v.store().Apply(batch)
 }
 
-func (v volatile) Snapshot() (func(io.Writer) error, error) { return v.store().Snapshot() }
+// Snapshot implements balsa.StateMachine.
+func (v VolatileStore) Snapshot() (func(io.Writer) error, error) { return v.store().Snapshot() }
 
-func (v volatile) Restore(r io.Reader) error { return v.store().Restore(r) }
+// Restore implements balsa.StateMachine.
+func (v VolatileStore) Restore(r io.Reader) error { return v.store().Restore(r) }
