@@ -180,6 +180,15 @@ func (d *Disk) Headroom() (bytes int64, known bool) {
 	return max(surplus/2, surplus-MergeBytesMax+d.mergeBytes()), true
 }
 
+// IsFullForSnapshots reports whether the disk of the snapshots is full. That may not be the disk of the WAL.
+func (d *Disk) IsFullForSnapshots() bool {
+	if d.Measure == nil {
+		return false
+	}
+	space, err := d.Measure(filepath.Join(d.Dir, datadir.SnapshotsDir))
+	return err == nil && space.Free < space.FullBytes()
+}
+
 // errNoSnapshotSpace reports a snapshot that was skipped for lack of disk space.
 var errNoSnapshotSpace = errors.New("not enough disk space for a snapshot")
 

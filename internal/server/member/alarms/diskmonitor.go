@@ -95,7 +95,7 @@ func (k *monitor) compactLog(r platform.DiskStatus) {
 	if r.IsLow() {
 		gain, gainMin = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
 	}
-	if gain < gainMin || time.Now().Before(k.disk.compactAfter) || r.IsFull() {
+	if gain < gainMin || time.Now().Before(k.disk.compactAfter) || k.Disk.IsFullForSnapshots() {
 		return
 	}
 	k.disk.compactAfter = time.Now().Add(earlySnapshotInterval)

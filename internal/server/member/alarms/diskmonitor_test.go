@@ -2,6 +2,7 @@ package alarms
 
 import (
 	"errors"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -162,6 +164,27 @@ func TestNoCompactionWhileDiskFills(t *testing.T) {
 		}
 		if time.Sleep(quotaCheckInterval); q.n.compacted.Load() != 1 {
 			q.Error("the log is not compacted once the free space is steady")
+		}
+	})
+}
+
+// TestCompactionFreesAFullWALDisk: the snapshot that allows it goes to another disk.
+func TestCompactionFreesAFullWALDisk(t *testing.T) {
+	prepare := func(m *Quota) {
+		m.Disk = &platform.Disk{Dir: t.TempDir(), Measure: func(dir string) (platform.DiskSpace, error) {
+			if filepath.Base(dir) == datadir.WALDir {
+				return platform.DiskSpace{Free: 1, Total: 512 << 20}, nil
+			}
+			return platform.DiskSpace{Free: 1 << 30, Total: 1 << 30}, nil
+		}}
+	}
+	inQuotaTestOf(t, prepare, func(q *quotaTest) {
+		q.setPeers(isShort, isDown)
+		q.n.log(1000, 0)
+		time.Sleep(3 * quotaCheckInterval)
+		q.n.log(1000+fakeReserve, 0)
+		if time.Sleep(3 * quotaCheckInterval); q.n.compacted.Load() != 1 {
+			q.Errorf("the log was compacted %d times", q.n.compacted.Load())
 		}
 	})
 }
