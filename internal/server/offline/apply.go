@@ -118,7 +118,7 @@ func (d *Dir) build(ctx context.Context, p *recovery.Plan, member recovery.ID, s
 	}
 	survivor := restore.Survivor{
 		Dir: d.join(buildName), ID: raft.NodeID(member), Cluster: uint64(p.NewCluster),
-		Former: append(former, p.Replaced()...), Origin: p.Origin(),
+		PreviousIDs: append(former, p.Replaced()...), Origin: p.Origin(),
 	}
 	// An old member that requires peer keys is fenced only by a key that it knows.
 	if survivor.PeerKey, survivor.HasPeerKey, err = datadir.ReadPeerKey(readOnly, d.path); err != nil {

@@ -83,7 +83,9 @@ type job struct {
 	files    vfs.FS // makes the result durable
 	result   Result
 	store    *kv.Store // set by fill, and closed by readBack
-	soleCopy bool
+	soleCopy bool      // the directory gets the store, and a snapshot without the keys
+	// needsSnapshot prevents that at any size. A survivor of a recovery has no peer to repair its store from.
+	needsSnapshot bool
 }
 
 // Bump returns what takes a revision well above another. That is zero if the clock will do so. Otherwise it is a
@@ -164,7 +166,7 @@ func (j *job) fill(load source) error {
 		return errors.Join(err, reopened.Close())
 	}
 	j.store, j.result.Content = reopened, want.Content
-	j.soleCopy = j.Options.soleCopy || reopened.Size() > fullSnapshotBytesMax
+	j.soleCopy = !j.needsSnapshot && (j.Options.soleCopy || reopened.Size() > fullSnapshotBytesMax)
 	return nil
 }
 

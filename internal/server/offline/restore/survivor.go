@@ -17,11 +17,11 @@ import (
 
 // Survivor is a member of a recovered cluster.
 type Survivor struct {
-	Dir     string // temporary: the caller installs it
-	ID      raft.NodeID
-	Cluster uint64   // the new one
-	Former  []uint64 // the IDs of the clusters that it replaces
-	Origin  datadir.Origin
+	Dir         string // temporary: the caller installs it
+	ID          raft.NodeID
+	Cluster     uint64   // the new one
+	PreviousIDs []uint64 // the IDs of the clusters that it replaces
+	Origin      datadir.Origin
 
 	PeerKey    datadir.PeerKey // of the old directory
 	HasPeerKey bool
@@ -72,8 +72,8 @@ func (s Survivor) CreateFromArchive(
 }
 
 func (s Survivor) create(ctx context.Context, members raft.Configuration, o Options, load source) error {
-	w := workspace{ctx: ctx, dir: s.Dir, origin: s.Origin, cluster: s.Cluster, previousIDs: s.Former}
-	j := &job{Options: o, workspace: w, files: vfs.OS()}
+	w := workspace{ctx: ctx, dir: s.Dir, origin: s.Origin, cluster: s.Cluster, previousIDs: s.PreviousIDs}
+	j := &job{Options: o, workspace: w, files: vfs.OS(), needsSnapshot: true}
 	_, err := j.run(load, func(unsynced vfs.FS, initial node.InitialState) error {
 		// balsa.InitDataDir cannot list a learner that awaits its promotion.
 		_, err := host.Bootstrap(unsynced, s.Dir, host.BootstrapData{
@@ -103,7 +103,7 @@ func (s Survivor) CreateEmpty() error {
 	manifest := datadir.Manifest{
 		Identity: datadir.Identity{ClusterID: s.Cluster, Member: s.ID, Incarnation: rand.Uint64() | 1},
 		// Without them, a --join that names the old cluster would stop the start.
-		PreviousIDs: s.Former[max(0, len(s.Former)-datadir.PreviousIDsMax):],
+		PreviousIDs: s.PreviousIDs[max(0, len(s.PreviousIDs)-datadir.PreviousIDsMax):],
 	}
 	// Without the marker, survivors that are configured as initial members could bootstrap an empty cluster.
 	err := datadir.SetMarker(fsys, filepath.Join(s.Dir, datadir.ReplacingName), true)

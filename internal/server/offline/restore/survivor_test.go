@@ -9,7 +9,7 @@ import (
 
 // TestSurvivorKeepsItsPeerKey: with another key, the survivor would not fence the old members.
 func TestSurvivorKeepsItsPeerKey(t *testing.T) {
-	s := Survivor{Dir: t.TempDir(), ID: 1, Cluster: 2, Former: []uint64{3}}
+	s := Survivor{Dir: t.TempDir(), ID: 1, Cluster: 2, PreviousIDs: []uint64{3}}
 	s.PeerKey, s.HasPeerKey = datadir.PeerKey{7}, true
 	if err := s.CreateEmpty(); err != nil {
 		t.Fatal(err)
