@@ -13,7 +13,7 @@
 //		return err
 //	}
 //
-// It starts as "balsa server" does, so both have the same settings and data directory, and the same disk store, TLS,
+// It starts as "balsa server" does, so both have the same settings and data directory, and the same store, TLS,
 // migration from etcd, repair, replacement and backups.
 //
 // A server does not exit the process, handle signals, tune the garbage collector, or read ETCD_ and BALSA_ variables.

@@ -3,7 +3,7 @@
 //
 //	client, err := clientv3.NewFromURL(etcdtest.Start(t))
 //
-// It is the server that "balsa server" runs, with the same disk store, as a cluster of one member. To test a state
+// It is the server that "balsa server" runs, with the same store, as a cluster of one member. To test a state
 // machine of your own, see package balsatest.
 package etcdtest
 

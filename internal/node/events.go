@@ -88,5 +88,3 @@ func (e Event) leader() string {
 func (n *Node[C, R]) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return n.feed.events(ctx, n.source)
 }
-
-// errorText returns the message of err for a Status field, or "" if err is nil.

@@ -22,7 +22,7 @@ func ClaimStore(fsys vfs.FS, dir string) error {
 	return ownerFile.Write(fsys, fspath.Join(dir, StoreDir), s.Identity.body())
 }
 
-// FindStores returns the subdirectories that have a disk store, unless that is known to be another member's. An
+// FindStores returns the subdirectories that have a store, unless that is known to be another member's. An
 // application that opens the store itself may have chosen another name than StoreDir.
 func FindStores(fsys vfs.FS, dir string) (paths []string) {
 	own, _ := ReadManifest(fsys, dir)
@@ -46,7 +46,7 @@ func storesIn(fsys vfs.FS, dir string, own Manifest) (paths []string) {
 	return paths
 }
 
-// StorePath returns the disk store of a stopped member: StoreDir or, if that does not exist, the only other one.
+// StorePath returns the store of a stopped member: StoreDir or, if that does not exist, the only other one.
 func StorePath(fsys vfs.FS, dir string) (string, error) {
 	dir, err := Find(fsys, dir)
 	standard := fspath.Join(dir, StoreDir)

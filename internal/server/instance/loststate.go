@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// explainLostState points to a disk store that the server has not opened, if the node lacks its state. The usual
+// explainLostState points to a store that the server has not opened, if the node lacks its state. The usual
 // advice, to replace the member, would discard the keys. A node that has peers runs anyway, and fetches their state.
 func (r *run) explainLostState(n *node.Node[kv.Command, kv.Response], err error) error {
 	lost := err
@@ -37,7 +37,7 @@ func (r *run) explainLostState(n *node.Node[kv.Command, kv.Response], err error)
 	return condition.New(condition.Invalid, cause, advice, err)
 }
 
-// unusedStore returns a disk store in the data directory that is not open, or "".
+// unusedStore returns a store in the data directory that is not open, or "".
 func (r *run) unusedStore() string {
 	files, dir := r.files, r.filesDir
 	for _, store := range datadir.FindStores(files, dir) {

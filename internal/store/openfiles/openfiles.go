@@ -1,4 +1,4 @@
-// Package openfiles says how many file descriptors a disk store uses, so that a server's listeners leave them free.
+// Package openfiles says how many file descriptors a store uses, so that a server's listeners leave them free.
 package openfiles
 
 // The bounds of ForStore. An open file takes about 2 KiB of memory.

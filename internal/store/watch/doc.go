@@ -26,6 +26,6 @@
 // Nothing in this package reads a clock, or blocks on anything but a lock or its turn to read the store. Any goroutine
 // may use a Hub. A Stream belongs to one goroutine, which calls Next until it returns false, and then waits for Wake.
 //
-// Only the hub of a server with a disk store starts goroutines. They read previous values (load.go) and the history of
+// Only the hub of a server starts goroutines. They read previous values (load.go) and the history of
 // unsynced watchers (background.go), so that a synced watcher waits only for the reads of its own events.
 package watch
