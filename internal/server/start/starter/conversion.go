@@ -36,7 +36,7 @@ func (s *starter) prepareConversion(step startup.Step) error {
 		return nil
 	}
 	bytes, hasRun := s.unconvertedBytes(step.Locked, step.State)
-	if bytes == 0 {
+	if bytes == 0 || !hasRun && step.State.Origin.Kind == datadir.Recovered { // a recovery must not be held up
 		return nil
 	}
 	disk := s.Env.MonitorDisk(s.Dir)
