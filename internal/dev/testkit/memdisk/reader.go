@@ -120,7 +120,15 @@ func (r *reader) Changes(from, to int64, value bool, visit func([]byte, *kv.Stor
 }
 
 func (r *reader) Leased(lease int64, from string, visit func([]byte) bool) error {
-	return r.each(r.existing(from, "", 1<<62), false, func(key []byte, s *kv.Stored) bool {
-		return s.Lease != lease || visit(key)
-	})
+	for v := range r.existing(from, "", 1<<62) {
+		if v.Lease != lease {
+			continue
+		}
+		key, s := scratchCopy(v, false)
+		more := visit(key)
+		if scribble(key, s); !more {
+			break
+		}
+	}
+	return nil
 }
