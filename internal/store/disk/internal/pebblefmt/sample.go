@@ -6,13 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // sample is the database of a SelfTest, and what Pebble did with it.
@@ -43,6 +44,8 @@ const (
 	sampleDir = "sample"
 	// Values of this size and more go to blob files.
 	sampleBlobValueBytes = 128
+	// sampleFileBytesMax is far more than any of its files has.
+	sampleFileBytesMax = 16 << 20
 )
 
 // take writes the database. It has a restart, a compaction, overwritten and deleted keys, and short and long values.
@@ -176,7 +179,7 @@ func (s *sample) readFiles() (err error) {
 		if err != nil {
 			return err
 		}
-		s.files[name], err = io.ReadAll(file)
+		s.files[name], err = bounded.ReadAll(file, name, 0, sampleFileBytesMax)
 		if err := errors.Join(err, file.Close()); err != nil {
 			return err
 		}

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/balsa-raft/balsa/internal/storage/fspath"
 )
 
 // Support says which features the linked Pebble allows. A field is nil, or an ErrUnsupported that names the broken
@@ -157,7 +159,7 @@ func (s *sample) checkCheckpoint() error {
 	}
 	var pinned []string
 	for _, table := range s.checkpoint.Tables {
-		pinned = append(pinned, path.Base(table))
+		pinned = append(pinned, fspath.Base(table))
 	}
 	if slices.Sort(pinned); !slices.Equal(pinned, slices.Sorted(maps.Keys(s.live))) {
 		return fmt.Errorf("it links %v of %v", pinned, s.live)
