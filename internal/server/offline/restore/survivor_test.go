@@ -24,7 +24,8 @@ func TestSurvivorKeepsItsPeerKey(t *testing.T) {
 // TestLargeSurvivorOpens: a state so large that a restore would keep it only in the store.
 func TestLargeSurvivorOpens(t *testing.T) {
 	s := Survivor{Dir: t.TempDir(), ID: 1, Cluster: 2, PreviousIDs: []uint64{3}}
-	members := raft.Configuration{Members: []raft.Member{{ID: 1, Address: "a:1"}}}
+	self := raft.Member{ID: 1, Address: "a:1", Suffrage: raft.Voter, Target: raft.Voter}
+	members := raft.Configuration{Members: []raft.Member{self}}
 	check(t, s.create(t.Context(), members, Options{soleCopy: true}, applying(put("v"))))
 	if dir, err := node.InspectDataDir(node.Config{Dir: s.Dir}); err != nil || dir.Cluster != s.Cluster {
 		t.Errorf("got %+v, %v", dir, err)
