@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"os/exec"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/dev/released"
@@ -26,9 +29,15 @@ func TestConversionChecksDiskSpace(t *testing.T) {
 	for name, test := range map[string]struct {
 		store                  string
 		isRestored, isRejected bool
+		isRebuilt              bool // its store is lost after the conversion, and that start is no conversion
+		hasSmallKeys           bool // their rows in the store are far larger than their snapshot or log
 	}{
-		"memory": {"memory", false, true}, "restored": {"memory", true, true},
-		"disk": {"disk", false, false},
+		"memory":              {store: "memory", isRejected: true},
+		"restored":            {store: "memory", isRestored: true, isRejected: true},
+		"small keys":          {store: "memory", isRejected: true, hasSmallKeys: true},
+		"restored small keys": {store: "memory", isRestored: true, isRejected: true, hasSmallKeys: true},
+		"rebuilt":             {store: "memory", isRebuilt: true},
+		"disk":                {store: "disk"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -38,7 +47,13 @@ func TestConversionChecksDiskSpace(t *testing.T) {
 			p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer)
 			n.start(p)
 			p.awaitReady(t)
-			n.putLarge(8, 0)
+			needs := "49"
+			if test.hasSmallKeys {
+				putEmptyValues(t, pb.NewKVClient(n.conn(0)), 150_000)
+				needs = "(4[7-9]|5[0-2])"
+			} else {
+				n.putLarge(8, 0)
+			}
 			want := hashKV(t, n.conn(0), 0).Hash
 			noError(t, p.Stop())
 			if test.isRestored {
@@ -61,11 +76,15 @@ func TestConversionChecksDiskSpace(t *testing.T) {
 				}
 				noError(t, p.Stop())
 			}
+			if test.isRebuilt { // with ample space, or the member would compact the log
+				serve(today)
+				noError(t, os.RemoveAll(filepath.Join(p.Dir, "member/store")))
+			}
 			leaveFree(t, dir, 44<<20)
 			if test.isRejected {
 				before := readFiles(t, p.Dir)
 				got := try(t, "", p.Args...)
-				names := regexp.MustCompile(`needs 49 MiB of free disk space, and there are 4[34] MiB: free some`)
+				names := regexp.MustCompile("needs " + needs + " MiB of free disk space, and there are 4[34] MiB")
 				if got.code != cli.ExitInput || !names.MatchString(got.err) {
 					t.Errorf("without the space: %+v", got)
 				}
@@ -79,9 +98,6 @@ func TestConversionChecksDiskSpace(t *testing.T) {
 				leaveFree(t, dir, 52<<20)
 			}
 			serve(today)
-			noError(t, os.RemoveAll(filepath.Join(p.Dir, "member/store"))) // a rebuild is no conversion
-			leaveFree(t, dir, 44<<20)
-			serve(today)
 		})
 	}
 }
@@ -94,4 +110,16 @@ func leaveFree(t *testing.T, dir string, bytes int64) {
 	var disk syscall.Statfs_t
 	noError(t, syscall.Statfs(dir, &disk))
 	noError(t, os.WriteFile(filler, make([]byte, int64(disk.Bavail)*int64(disk.Bsize)-bytes), 0o600))
+}
+
+func putEmptyValues(t *testing.T, client pb.KVClient, keys int) {
+	for i := 0; i < keys; {
+		txn := &pb.TxnRequest{}
+		for ; len(txn.Success) < 125; i++ {
+			put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: fmt.Appendf(nil, "%08d", i)}}
+			txn.Success = append(txn.Success, &pb.RequestOp{Request: put})
+		}
+		_, err := client.Txn(t.Context(), txn)
+		noError(t, err)
+	}
 }
