@@ -13,13 +13,14 @@ const settingsDir = "internal/server/settings"
 // names, so it misses one whose name another struct has too.
 func TestEverySettingIsUsed(t *testing.T) {
 	src := loadModule(t)
-	// These files give a setting its effect, although they are in the tree that fills the settings.
+	// These files give a setting its effect, although they are in a tree that fills the settings.
 	usingFiles := []string{"settings/cluster.go", "settings/memory.go"}
 	selected := map[string]bool{}
 	for _, f := range src.files {
 		isServer := inAny(f.dir, []string{"internal/server", "embed", "cmd/balsa/internal/serve"})
 		isUsing := func(suffix string) bool { return strings.HasSuffix(f.path, suffix) }
-		onlyFills := isOrIsBelow(f.dir, "internal/server/config") && !slices.ContainsFunc(usingFiles, isUsing)
+		isFilling := inAny(f.dir, []string{settingsDir, "internal/server/loader"})
+		onlyFills := isFilling && !slices.ContainsFunc(usingFiles, isUsing)
 		if !isServer || onlyFills || f.test {
 			continue
 		}

@@ -34,7 +34,10 @@ type Sentinel struct{ Name, Text string }
 
 var (
 	// servingTrees are the packages whose errors reach clients.
-	servingTrees = []string{"internal/server/api", "internal/server/member", "internal/server/rpc/surveyor"}
+	servingTrees = []string{
+		"internal/server/rpc", "internal/server/httpapi", "internal/server/member", "internal/server/listener",
+		"internal/server/admit", "internal/server/authn", "internal/server/call", "internal/server/etcdapi",
+	}
 
 	// relayedFiles have errors without a prefix, whose texts the server passes on.
 	relayedFiles = []string{
