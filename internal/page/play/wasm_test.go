@@ -119,7 +119,7 @@ func buildWasm(t testing.TB) wasm {
 // played is the result of the function "on".
 type played struct {
 	Moments     []Moment
-	IsStoryOver bool
+	IsStoryOver bool `json:"told"`
 }
 
 // play plays each run up to a simulated time.
