@@ -160,7 +160,7 @@ func (l *MemoryLimiter) keysMax(limits *datadir.MemoryLimits) int64 {
 
 // Run surveys the members until ctx ends. It makes no calls while all are known to have their keys on disk.
 func (l *MemoryLimiter) Run(ctx context.Context) {
-	recorded, onDisk := l.current(), map[node.Member]bool{}
+	recorded, onDisk := l.current(), map[peerRun]bool{}
 	for pause := time.Duration(0); wakeup.Sleep(ctx, pause); {
 		if members := l.Node.Status().Members; len(members) > 0 { // a member that joins knows none at first
 			onDisk = l.survey(ctx, members, onDisk)
@@ -179,6 +179,12 @@ func (l *MemoryLimiter) Run(ctx context.Context) {
 	}
 }
 
+// peerRun is a member until its connection breaks. It may then come back as 0.8, with the memory store.
+type peerRun struct {
+	node.Member
+	failures uint64
+}
+
 // peerStore is what a member has shown of its store.
 type peerStore struct {
 	isMemory bool
@@ -189,12 +195,16 @@ type peerStore struct {
 
 // survey updates the limits. It asks the members that are not known to be on disk, and returns those that are now.
 func (l *MemoryLimiter) survey(
-	ctx context.Context, members []node.Member, known map[node.Member]bool,
-) map[node.Member]bool {
-	stores := make([]peerStore, len(members))
+	ctx context.Context, members []node.Member, known map[peerRun]bool,
+) map[peerRun]bool {
+	stores, runs := make([]peerStore, len(members)), make([]peerRun, len(members))
+	failures := map[balsa.NodeID]uint64{}
+	for _, c := range l.Node.Connections() {
+		failures[c.ID] = c.SendFailures
+	}
 	var asked sync.WaitGroup
 	for i, m := range members {
-		if known[m] || uint64(m.ID) == l.ID {
+		if runs[i] = (peerRun{m, failures[m.ID]}); known[runs[i]] || uint64(m.ID) == l.ID {
 			continue
 		}
 		if hasData := m.Incarnation != 0 || part.IsPublished(l.Store.Members(), m.ID); hasData {
@@ -204,11 +214,11 @@ func (l *MemoryLimiter) survey(
 	asked.Wait()
 	var found datadir.MemoryLimits
 	var largest int64
-	kept, isComplete, onDisk := l.current(), true, map[node.Member]bool{}
+	kept, isComplete, onDisk := l.current(), true, map[peerRun]bool{}
 	for i, s := range stores {
 		isComplete = isComplete && s.err == nil
 		if !s.isMemory {
-			kept, onDisk[members[i]] = tighter(kept, s.limits), s.err == nil
+			kept, onDisk[runs[i]] = tighter(kept, s.limits), s.err == nil
 			continue
 		}
 		if part.IsLearner(members[i]) { // its own quota has stopped no writes, but that of the voters has protected it

@@ -48,6 +48,8 @@ type fakePeers struct {
 	mu    sync.Mutex
 	kinds [2]peerKind
 	calls int
+	// restarts counts the changes of each kind, which break the connection.
+	restarts [2]uint64
 }
 
 func (p *fakePeers) Timeout(_ balsa.NodeID, least time.Duration) time.Duration { return least }
@@ -62,12 +64,29 @@ func (p *fakePeers) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {
 // become returns once the peers have been asked several times.
 func (p *fakePeers) become(kinds [2]peerKind) (calls int) {
 	p.mu.Lock()
+	for i := range kinds {
+		if kinds[i] != p.kinds[i] {
+			p.restarts[i]++
+		}
+	}
 	p.kinds, p.calls = kinds, 0
 	p.mu.Unlock()
 	time.Sleep(time.Minute)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.calls
+}
+
+// connectedNode has the connections to fakePeers.
+type connectedNode struct {
+	*nodetest.Lagging
+	peers *fakePeers
+}
+
+func (n connectedNode) Connections() []node.Connection {
+	n.peers.mu.Lock()
+	defer n.peers.mu.Unlock()
+	return []node.Connection{{ID: 2, SendFailures: n.peers.restarts[0]}, {ID: 3, SendFailures: n.peers.restarts[1]}}
 }
 
 type fakeConn struct {
@@ -119,6 +138,10 @@ func TestMemoryLimitsLastUntilTheLastMember(t *testing.T) {
 			{[2]peerKind{isDown, isUpgraded}, peerLimits}, // member 2 may be on its way back
 			{[2]peerKind{keepsLimits, keepsLimits}, none},
 		}},
+		"rollback after the upgrade": {none, false, []step{
+			{[2]peerKind{isUpgraded, isUpgraded}, none},
+			{[2]peerKind{isUpgraded, isOldMemory}, peerLimits},
+		}},
 		"cluster on disk": {none, false, []step{
 			{[2]peerKind{isOldDisk, isDown}, none},
 			{[2]peerKind{isDown, isOldDisk}, none},
@@ -151,7 +174,9 @@ func TestMemoryLimitsLastUntilTheLastMember(t *testing.T) {
 				{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 2}, {ID: 3, Incarnation: 3, Learner: test.hasReplica},
 				{ID: 4, Learner: true}, // it has never started
 			}}}
-			b := nodetest.Given{ID: 1, FS: fsys, MemberDir: "m", Node: n, Store: &countingStore{}, Peers: peers}.Base()
+			b := nodetest.Given{
+				ID: 1, FS: fsys, MemberDir: "m", Node: connectedNode{n, peers}, Store: &countingStore{}, Peers: peers,
+			}.Base()
 			quota := alarms.NewQuota(b, nil)
 			go NewMemoryLimiter(b, quota, test.recorded).Run(t.Context())
 			for i, s := range test.steps {
