@@ -54,7 +54,7 @@ func isPending(dir string) bool {
 func content(t *testing.T, dir string) string {
 	store, info, err := backup.Read(dir, backup.Options{OpenDisk: func(source string, _ int64) (kv.Disk, error) {
 		if source == "" {
-			return nil, nil
+			return disk.OpenInMemory()
 		}
 		return disk.OpenCopy(disk.Options{Dir: filepath.Join(t.TempDir(), "copy")}, filepath.Join(source, "store"))
 	}})
