@@ -11,11 +11,15 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
 	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/server/settings"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Config configures one start, without a supervisor. A copy shares no settings with its original.
@@ -31,7 +35,19 @@ func (c Config) open(ctx context.Context) (*Member, error) {
 		return nil, err
 	}
 	config := &loader.Server{Settings: c.Settings, Deps: c.Deps}
-	loader.UseDiskStore(&config.Settings, &config.Deps, 1<<20, 1<<20)
+	config.StoreCacheBytes = 1 << 20
+	config.OpenStore = func() (kv.Disk, error) {
+		dir, err := datadir.MemberDir(vfs.OS(), config.Dir)
+		if err != nil {
+			return nil, err
+		}
+		return disk.Open(disk.Options{
+			Dir: filepath.Join(dir, datadir.StoreDir), Logger: c.Logger, CacheBytes: 1 << 20, MemtableBytes: 1 << 20,
+			EvidenceDir: filepath.Join(dir, datadir.EvidenceDir, datadir.StoreDir),
+			// No test cuts the power. A store that throttles itself can deadlock on a simulated clock.
+			UnsafeNoFsync: true, Deterministic: c.Env.Network != nil,
+		})
+	}
 	ports := waiting.NewPorts(&config.Settings, config.Deps, nil)
 	s := newStarter(ctx, config, ports, noNotifier{}, &earlierStarts{})
 	s.lostAfter, s.bootstrap.checkArchive = cmp.Or(c.lostAfter, s.lostAfter), c.checkArchive
