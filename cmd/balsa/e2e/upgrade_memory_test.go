@@ -75,6 +75,8 @@ func TestUpgradeFromMemoryStore(t *testing.T) {
 
 	for _, p := range u.c.processes {
 		p.Kill()
+		// The limits must now come from the facts. And 96 MiB leave none for the reads after the large delete.
+		p.Args = append(p.Args, "--memory", "1GiB")
 	}
 	a.start(t)
 	b.start(t)
